@@ -14,7 +14,7 @@ export interface paths {
         /** Lists access rules. */
         get: operations["list_access_rules"];
         put?: never;
-        /** Makes an access rule. */
+        /** Creates an access rule. */
         post: operations["create_access_rule"];
         delete?: never;
         options?: never;
@@ -30,7 +30,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Changes an access rule. Open sessions that it forbids end. */
+        /** Updates an access rule. Open sessions that the rule forbids are ended. */
         put: operations["update_access_rule"];
         post?: never;
         /** Removes an access rule. */
@@ -50,7 +50,7 @@ export interface paths {
         /** Lists aliases. */
         get: operations["list_aliases"];
         put?: never;
-        /** Makes an alias. */
+        /** Creates an alias. */
         post: operations["create_alias"];
         delete?: never;
         options?: never;
@@ -65,9 +65,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One alias. */
+        /** Returns an alias. */
         get: operations["get_alias"];
-        /** Changes an alias. */
+        /** Updates an alias. */
         put: operations["update_alias"];
         post?: never;
         /** Removes an alias. */
@@ -84,9 +84,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What holds for all domains that have nothing of their own. */
+        /** Returns the global appearance settings, which domains inherit. */
         get: operations["get_appearance"];
-        /** Replaces what holds for all domains that have nothing of their own. */
+        /** Replaces the global appearance settings, which domains inherit. */
         put: operations["put_appearance"];
         post?: never;
         delete?: never;
@@ -103,7 +103,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Sets the logo of all domains that have none: a PNG, JPEG or SVG of at most 100 KB. An empty body removes it. */
+        /**
+         * Sets the default logo for all domains: a PNG, JPEG or SVG of at most 100 KB. An empty body
+         *     removes it.
+         */
         put: operations["put_logo"];
         post?: never;
         delete?: never;
@@ -119,7 +122,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All that a search finds, with envelopes and hashes. The audit log gets the question first, and at the end the fingerprint. */
+        /**
+         * Exports all results of a search, with envelopes and hashes. The audit log records the query
+         *     first and the fingerprint at the end.
+         */
         get: operations["export_archive"];
         put?: never;
         post?: never;
@@ -139,7 +145,10 @@ export interface paths {
         /** Lists the holds. */
         get: operations["list_holds"];
         put?: never;
-        /** Places a hold: retention, clean-out and the bin erase nothing of what it covers. */
+        /**
+         * Places a hold. Mail that it covers is not erased by archive retention, by retention policies or
+         *     from recoverable items.
+         */
         post: operations["place_hold"];
         delete?: never;
         options?: never;
@@ -157,7 +166,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Lifts a hold. What has had its time is erased within hours. */
+        /** Lifts a hold. Mail whose retention period has expired is erased within hours. */
         delete: operations["lift_hold"];
         options?: never;
         head?: never;
@@ -171,7 +180,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Searches the archive. Each search is in the audit log. */
+        /** Searches the archive. Every search is recorded in the audit log. */
         get: operations["search_archive"];
         put?: never;
         post?: never;
@@ -188,7 +197,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Envelope and text of an archived message. That it was read is in the audit log. */
+        /** Returns the envelope and text of an archived message. The access is recorded in the audit log. */
         get: operations["open_archived"];
         put?: never;
         post?: never;
@@ -205,7 +214,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** An archived message as it was accepted. That it was read is in the audit log. */
+        /**
+         * Downloads an archived message exactly as it was accepted. The access is recorded in the audit
+         *     log.
+         */
         get: operations["take_archived"];
         put?: never;
         post?: never;
@@ -222,9 +234,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What is archived, and for how long. */
+        /** Returns the archive rules. */
         get: operations["get_archive_rules"];
-        /** Replaces all rules. Retention holds for mail that is there already, too. */
+        /** Replaces all archive rules. Retention rules also apply to mail that is already archived. */
         put: operations["put_archive_rules"];
         post?: never;
         delete?: never;
@@ -240,7 +252,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists who may search the archive. */
+        /** Lists the users who may search the archive. */
         get: operations["list_searchers"];
         put?: never;
         /** Lets a user search, read and export the archive. */
@@ -261,7 +273,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Takes the right to search back. */
+        /** Revokes a user's right to search the archive. */
         delete: operations["revoke_search"];
         options?: never;
         head?: never;
@@ -275,7 +287,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the volumes of the archive, the newest first. */
+        /** Lists the archive volumes, newest first. */
         get: operations["list_volumes"];
         put?: never;
         post?: never;
@@ -292,7 +304,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Checks a part of a volume: its chain and seals first, then its messages. */
+        /** Verifies part of a volume: first its hash chain and seals, then its messages. */
         get: operations["check_volume"];
         put?: never;
         post?: never;
@@ -309,7 +321,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists changes, newest first. */
+        /** Lists audit log entries, newest first. */
         get: operations["list_audit"];
         put?: never;
         post?: never;
@@ -326,10 +338,13 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All plans for backups, and how they have fared. */
+        /** Lists the backup plans with their latest results. */
         get: operations["list_backup_plans"];
         put?: never;
-        /** Makes a plan. Its place is tried; where backups lie already, the passphrase must be theirs, and they can be restored. */
+        /**
+         * Creates a backup plan and tests its backup target. If the target already contains backups, the
+         *     passphrase must match theirs, and they can then be restored.
+         */
         post: operations["create_backup_plan"];
         delete?: never;
         options?: never;
@@ -344,12 +359,15 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One plan, with what it is doing. */
+        /** Returns a backup plan and its current activity. */
         get: operations["get_backup_plan"];
-        /** Changes a plan. To pause it, or to give it another place, stops what it is doing. */
+        /** Updates a backup plan. Pausing the plan or changing its backup target stops its running job. */
         put: operations["change_backup_plan"];
         post?: never;
-        /** Removes a plan. Its backups stay at their place, and the passphrase opens them. */
+        /**
+         * Removes a backup plan. Its backups stay on the backup target and can be opened with the
+         *     passphrase.
+         */
         delete: operations["remove_backup_plan"];
         options?: never;
         head?: never;
@@ -363,7 +381,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The restore points that the place of a plan has. */
+        /** Lists the restore points on a plan's backup target. */
         get: operations["list_restore_points"];
         put?: never;
         post?: never;
@@ -380,7 +398,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The mailboxes in a restore point. */
+        /** Lists the mailboxes in a restore point. */
         get: operations["saved_mailboxes"];
         put?: never;
         post?: never;
@@ -397,7 +415,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The folders, calendars and address books of a mailbox in a restore point. It is noted in the audit log. */
+        /**
+         * Lists the folders, calendars and address books of a mailbox in a restore point. The access is
+         *     recorded in the audit log.
+         */
         get: operations["saved_folders"];
         put?: never;
         post?: never;
@@ -414,7 +435,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Senders and subjects of what a mailbox has in a restore point. It is noted in the audit log. */
+        /**
+         * Lists the senders and subjects of a mailbox's items in a restore point. The access is recorded
+         *     in the audit log.
+         */
         get: operations["saved_items"];
         put?: never;
         post?: never;
@@ -433,7 +457,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Asks that the newest point be restored on trial and compared. It is over when `asked` of the plan no longer names it. */
+        /**
+         * Requests a restore test, which restores and verifies the newest restore point. The test has
+         *     finished when the plan's `asked` field stops listing it.
+         */
         post: operations["rehearse_backup_plan"];
         delete?: never;
         options?: never;
@@ -450,7 +477,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Asks for a backup now. It is over when `asked` of the plan no longer names it. */
+        /** Requests a backup now. The backup has finished when the plan's `asked` field stops listing it. */
         post: operations["run_backup_plan"];
         delete?: never;
         options?: never;
@@ -467,7 +494,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets this cluster write to the place from now on, instead of the one that did. */
+        /** Makes this cluster the one that writes to the backup target, in place of the previous cluster. */
         post: operations["take_backup_plan_over"];
         delete?: never;
         options?: never;
@@ -482,10 +509,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** When the last backup was taken, and what was in it. */
+        /** Returns the time and contents of the last backup. */
         get: operations["backup_status"];
         put?: never;
-        /** Asks for a backup of the whole domain. */
+        /** Requests a backup of the whole domain. */
         post: operations["prepare_backup"];
         delete?: never;
         options?: never;
@@ -500,7 +527,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Makes the backup that was asked for, while it is taken. One that breaks off has no end, and says so when it is looked at. */
+        /**
+         * Downloads a requested backup, which is generated as it is streamed. An interrupted download has
+         *     no end marker and is reported as incomplete when it is inspected.
+         */
         get: operations["take_backup"];
         put?: never;
         post?: never;
@@ -517,10 +547,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What the last clean-out has done. */
+        /** Returns the result of the last retention run. */
         get: operations["last_clean_out"];
         put?: never;
-        /** Lets a clean-out begin within seconds, whenever the last one was. */
+        /** Starts a retention run within seconds, regardless of when the last one ran. */
         post: operations["begin_clean_out"];
         delete?: never;
         options?: never;
@@ -535,7 +565,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** With which certificates programs sign on: authorities that are believed, and certificates of users. */
+        /** Lists the trusted CAs and the client certificates registered for users. */
         get: operations["client_certificates"];
         put?: never;
         post?: never;
@@ -554,9 +584,9 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Believes the certificates of an authority from now on: whoever controls it can sign on as anybody. */
+        /** Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user. */
         post: operations["trust_authority"];
-        /** Believes an authority no longer. */
+        /** Stops trusting a CA. */
         delete: operations["distrust_authority"];
         options?: never;
         head?: never;
@@ -570,7 +600,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The state of the cluster, as this node sees it and as the others answer it. */
+        /** Returns the cluster status, as this node observes it and the other nodes report it. */
         get: operations["cluster_status"];
         put?: never;
         post?: never;
@@ -587,10 +617,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists invites. Their codes are shown only when they are made. */
+        /** Lists invites. An invite's code is shown only when the invite is created. */
         get: operations["list_invites"];
         put?: never;
-        /** Makes an invite for one node. The answer holds its code, once. */
+        /** Creates an invite for one node. The code appears only in this response. */
         post: operations["create_invite"];
         delete?: never;
         options?: never;
@@ -608,7 +638,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Makes an invite worthless. */
+        /** Revokes an invite. */
         delete: operations["revoke_invite"];
         options?: never;
         head?: never;
@@ -624,7 +654,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets in the node that waits with an invite. It knocks again within seconds. */
+        /**
+         * Admits the node that is waiting with an invite. The node repeats its join request within
+         *     seconds.
+         */
         post: operations["admit_node"];
         delete?: never;
         options?: never;
@@ -639,7 +672,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists moves of mailboxes: running and waiting ones first, then the last ended ones. */
+        /** Lists mailbox moves: first the running and waiting ones, then those that ended most recently. */
         get: operations["list_moves"];
         put?: never;
         post?: never;
@@ -658,7 +691,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Changes the cluster, or says what that would do. What takes long has begun when the answer comes. */
+        /**
+         * Runs a cluster command, or returns its plan in a dry run. Long-running work has started, but not
+         *     necessarily finished, when the response is sent.
+         */
         post: operations["give_order"];
         delete?: never;
         options?: never;
@@ -673,7 +709,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whether settings can be changed here at this moment. */
+        /** Returns whether settings can currently be changed on this node. */
         get: operations["cluster_writable"];
         put?: never;
         post?: never;
@@ -693,7 +729,7 @@ export interface paths {
         /** Lists contacts. */
         get: operations["list_contacts"];
         put?: never;
-        /** Makes a contact. */
+        /** Creates a contact. */
         post: operations["create_contact"];
         delete?: never;
         options?: never;
@@ -708,9 +744,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One contact. */
+        /** Returns a contact. */
         get: operations["get_contact"];
-        /** Changes a contact. */
+        /** Updates a contact. */
         put: operations["update_contact"];
         post?: never;
         /** Removes a contact. */
@@ -730,8 +766,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Makes users with names, departments, a few messages, events and contacts each. The answer is a line of JSON per step (NDJSON). Ends when
-         *     the caller hangs up.
+         * Creates demo users, each with a name, a department and a few messages, events and contacts. The
+         *     response has one line of JSON per step (NDJSON). The run stops if the caller disconnects.
          */
         post: operations["make_demo_users"];
         delete?: never;
@@ -750,7 +786,10 @@ export interface paths {
         /** Lists the machine accounts of this cluster. */
         get: operations["list_directories"];
         put?: never;
-        /** Joins a directory: machine account, names, keys, a test sign-on, and a source that reads with the account. */
+        /**
+         * Joins a directory. This creates the machine account, its service principal names and its keys,
+         *     tests a sign-in, and adds a source that uses the account.
+         */
         post: operations["join_directory"];
         delete?: never;
         options?: never;
@@ -765,7 +804,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Commands for an administrator of the domain, where this cluster may not make its account itself. */
+        /**
+         * Returns commands for a domain administrator, for use when this cluster may not create its own
+         *     account.
+         */
         get: operations["directory_commands"];
         put?: never;
         post?: never;
@@ -784,7 +826,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Finds a directory and looks at controllers, clock and certificate. No password is sent. */
+        /** Discovers a directory and checks its controllers, clock and certificate. No password is sent. */
         post: operations["look_at_directory"];
         delete?: never;
         options?: never;
@@ -818,7 +860,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Sets the service principal names of all hosts with an administrator's rights; returns those that are still missing. */
+        /**
+         * Registers the service principal names of all hosts with an administrator's credentials, and
+         *     returns those that are still missing.
+         */
         post: operations["set_directory_names"];
         delete?: never;
         options?: never;
@@ -835,7 +880,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Gives the machine account a new password; tickets with the former key are taken for some time. */
+        /**
+         * Changes the machine account's password. Tickets for the previous key are accepted for a limited
+         *     time.
+         */
         post: operations["rotate_directory_key"];
         delete?: never;
         options?: never;
@@ -850,7 +898,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Looks at everything that sign-on rests on: controllers, clock, certificates, keys, names, passwords, readings. */
+        /**
+         * Checks everything on which signing in depends: controllers, clock, certificates, keys, names,
+         *     passwords and directory syncs.
+         */
         get: operations["doctor"];
         put?: never;
         post?: never;
@@ -870,7 +921,7 @@ export interface paths {
         /** Lists the domains that the caller may see, the primary one first. */
         get: operations["list_domains"];
         put?: never;
-        /** Makes a domain. */
+        /** Creates a domain. */
         post: operations["create_domain"];
         delete?: never;
         options?: never;
@@ -885,12 +936,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One domain. */
+        /** Returns a domain. */
         get: operations["get_domain"];
-        /** Changes or renames a domain. */
+        /** Updates or renames a domain. */
         put: operations["update_domain"];
         post?: never;
-        /** Removes a domain without accounts. */
+        /** Removes a domain. The domain must have no accounts. */
         delete: operations["remove_domain"];
         options?: never;
         head?: never;
@@ -904,9 +955,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What is set for a domain. */
+        /** Returns the appearance settings of a domain. */
         get: operations["get_domain_appearance"];
-        /** Replaces what is set for a domain. */
+        /** Replaces the appearance settings of a domain. */
         put: operations["put_domain_appearance"];
         post?: never;
         delete?: never;
@@ -939,9 +990,15 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The server that has those recipients of a domain that are not here. */
+        /**
+         * Returns the server that receives mail for a domain's recipients who are not local (split-domain
+         *     routing).
+         */
         get: operations["get_elsewhere"];
-        /** Sets the server that has those recipients of a domain that are not here: for a move, or for a backup server. */
+        /**
+         * Sets the server that receives mail for a domain's recipients who are not local, for a migration
+         *     or for a backup MX.
+         */
         put: operations["set_elsewhere"];
         post?: never;
         delete?: never;
@@ -958,8 +1015,9 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * All mailboxes of a domain, the kept ones too, as a ZIP file. Refused if one is that of an administrator above the caller. The audit
-         *     log says who took it.
+         * Exports all mailboxes of a domain, including retained ones, as a ZIP file. The request is
+         *     rejected if any of them belongs to an administrator with higher rights than the caller. The
+         *     export is recorded in the audit log.
          */
         get: operations["export_domain"];
         put?: never;
@@ -977,9 +1035,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How long mail stays in a domain. */
+        /** Returns the retention policy of a domain. */
         get: operations["get_domain_keeping"];
-        /** Says how long mail stays in a domain. */
+        /** Sets the retention policy of a domain. */
         put: operations["put_domain_keeping"];
         post?: never;
         delete?: never;
@@ -995,9 +1053,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What becomes of the mail of a domain's users who are disabled or have expired. */
+        /** Returns how mail is handled for a domain's disabled or expired users. */
         get: operations["get_domain_leaver_mail"];
-        /** Says what becomes of the mail of a domain's users who are disabled or have expired, unless it is said for one of them. */
+        /**
+         * Sets how mail is handled for a domain's disabled or expired users who have no setting of their
+         *     own.
+         */
         put: operations["set_domain_leaver_mail"];
         post?: never;
         delete?: never;
@@ -1013,10 +1074,13 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Where the public folders of a domain are. */
+        /** Returns the mailbox that holds a domain's public folders. */
         get: operations["get_public_folders"];
         put?: never;
-        /** Makes the mailbox for the public folders of a domain, unless it has one. It takes no mail and counts for nobody's quota. */
+        /**
+         * Creates the mailbox for a domain's public folders, unless it exists. It accepts no mail and does
+         *     not count towards any quota.
+         */
         post: operations["begin_public_folders"];
         delete?: never;
         options?: never;
@@ -1031,7 +1095,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The DNS records that a domain needs, compared with what there is at this moment. */
+        /** Returns the DNS records that a domain needs, compared with their current values. */
         get: operations["domain_records"];
         put?: never;
         post?: never;
@@ -1048,9 +1112,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The relay host for mail of a domain's senders. */
+        /** Returns the relay host for a domain's senders. */
         get: operations["get_domain_relay"];
-        /** Sets the relay host for mail of a domain's senders. */
+        /** Sets the relay host for a domain's senders. */
         put: operations["set_domain_relay"];
         post?: never;
         delete?: never;
@@ -1066,9 +1130,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The script that runs for mail of a domain's users, before theirs. */
+        /** Returns a domain's Sieve script, which runs before the scripts of its users. */
         get: operations["get_domain_script"];
-        /** Sets the script that runs for mail of a domain's users. */
+        /** Sets a domain's Sieve script. */
         put: operations["put_domain_script"];
         post?: never;
         delete?: never;
@@ -1084,9 +1148,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whose mail is always or never wanted in a domain. */
+        /** Returns the allow and block lists of a domain. */
         get: operations["get_domain_senders"];
-        /** Sets whose mail is always or never wanted in a domain. */
+        /** Sets the allow and block lists of a domain. */
         put: operations["put_domain_senders"];
         post?: never;
         delete?: never;
@@ -1102,7 +1166,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the newest failed sign-ons of all nodes, with why and what to do. */
+        /** Lists the newest failed sign-ins of all nodes, with causes and remedies. */
         get: operations["list_failures"];
         put?: never;
         post?: never;
@@ -1122,7 +1186,7 @@ export interface paths {
         /** Lists groups. */
         get: operations["list_groups"];
         put?: never;
-        /** Makes a group. It gets mail only if it has an address. */
+        /** Creates a group. The group receives mail only if it has an address. */
         post: operations["create_group"];
         delete?: never;
         options?: never;
@@ -1137,12 +1201,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One group with its members. */
+        /** Returns a group with its members. */
         get: operations["get_group"];
-        /** Changes a group. */
+        /** Updates a group. */
         put: operations["update_group"];
         post?: never;
-        /** Removes a group; its members stay. */
+        /** Removes a group, but not its members. */
         delete: operations["remove_group"];
         options?: never;
         head?: never;
@@ -1158,7 +1222,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Puts accounts into a group and takes others out; who else is in it stays, whatever others change at the same time. */
+        /**
+         * Adds and removes group members. Other members are unaffected, even if they are changed
+         *     concurrently.
+         */
         post: operations["change_members"];
         delete?: never;
         options?: never;
@@ -1173,9 +1240,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How long mail stays in all domains that say nothing else. */
+        /** Returns the default retention policy for all domains. */
         get: operations["get_keeping"];
-        /** Says how long mail stays in all domains that say nothing else. */
+        /** Sets the default retention policy for all domains. */
         put: operations["put_keeping"];
         post?: never;
         delete?: never;
@@ -1191,7 +1258,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the mailboxes of removed users, 200 at a time. */
+        /** Lists the retained mailboxes of removed users, 200 per page. */
         get: operations["list_kept"];
         put?: never;
         post?: never;
@@ -1208,11 +1275,14 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One kept mailbox. */
+        /** Returns a retained mailbox. */
         get: operations["get_kept"];
         put?: never;
         post?: never;
-        /** Erases a kept mailbox for good, with its bin. Refused under a hold. */
+        /**
+         * Permanently erases a retained mailbox, including its recoverable items. The request is rejected
+         *     while a hold covers the mailbox.
+         */
         delete: operations["erase_kept"];
         options?: never;
         head?: never;
@@ -1226,7 +1296,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The folders of mail of a kept mailbox. Stands in the audit log. */
+        /** Lists the mail folders of a retained mailbox. The access is recorded in the audit log. */
         get: operations["kept_folders"];
         put?: never;
         post?: never;
@@ -1243,7 +1313,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Messages of a folder of a kept mailbox, 50 at a time; `search` looks at subject, sender and recipients. Stands in the audit log. */
+        /**
+         * Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
+         *     sender and recipients. The access is recorded in the audit log.
+         */
         get: operations["kept_messages"];
         put?: never;
         post?: never;
@@ -1260,7 +1333,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One message of a kept mailbox as text. Stands in the audit log. */
+        /** Returns a message of a retained mailbox as text. The access is recorded in the audit log. */
         get: operations["kept_message"];
         put?: never;
         post?: never;
@@ -1277,7 +1350,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The same as a file, with its attachments. */
+        /**
+         * Downloads a message of a retained mailbox as a file, with its attachments. The access is
+         *     recorded in the audit log.
+         */
         get: operations["kept_file"];
         put?: never;
         post?: never;
@@ -1297,8 +1373,10 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Gives a kept mailbox to a user, as a folder with all folders below it. It leaves the list when all messages are there; asked again
-         *     before that, the other user gets what is left. Refused under a hold.
+         * Transfers a retained mailbox into a folder of another user's mailbox, with all its folders as
+         *     subfolders. It leaves the list once all messages have been transferred. If the request is
+         *     repeated before then with a different user, that user receives the remainder. The request is
+         *     rejected while a hold covers the mailbox.
          */
         post: operations["give_kept"];
         delete?: never;
@@ -1316,7 +1394,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Makes a local user who has the kept mailbox as it is, with its folders, calendars and contacts. */
+        /**
+         * Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
+         *     contacts.
+         */
         post: operations["revive_kept"];
         delete?: never;
         options?: never;
@@ -1331,9 +1412,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the entries of the present keytab. */
+        /** Lists the entries of the current keytab. */
         get: operations["list_keytab"];
-        /** Takes a keytab into use: the file as it is. */
+        /** Installs a keytab. The request body is the keytab file. */
         put: operations["put_keytab"];
         post?: never;
         delete?: never;
@@ -1349,7 +1430,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** A logo, by the name in its address. */
+        /** Returns a logo by the name in its URL. */
         get: operations["get_logo"];
         put?: never;
         post?: never;
@@ -1366,7 +1447,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The newest lines of the logs of all nodes. */
+        /** Returns the newest log lines of all nodes. */
         get: operations["list_log"];
         put?: never;
         post?: never;
@@ -1383,9 +1464,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Rules of the administrator for mail from outside. */
+        /** Returns the administrator's rules for inbound external mail. */
         get: operations["get_mail_rules"];
-        /** Replaces the rules of the administrator for mail from outside. */
+        /** Replaces the administrator's rules for inbound external mail. */
         put: operations["put_mail_rules"];
         post?: never;
         delete?: never;
@@ -1401,7 +1482,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The mailbox of a user, a room or the public folders, or one that is kept, as a ZIP file. The audit log says who took it. */
+        /**
+         * Exports the mailbox of a user, a room or the public folders, or a retained mailbox, as a ZIP
+         *     file. The export is recorded in the audit log.
+         */
         get: operations["export_mailbox"];
         put?: never;
         post?: never;
@@ -1418,7 +1502,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What became of messages, the newest first, on all nodes: accepted, refused, sent, and why. */
+        /**
+         * Tracks messages across all nodes, newest first: whether they were accepted, rejected or sent,
+         *     and why.
+         */
         get: operations["list_messages"];
         put?: never;
         post?: never;
@@ -1435,7 +1522,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How many messages came, went, were refused and were spam, by day. */
+        /** Returns the daily numbers of received, sent, rejected and spam messages. */
         get: operations["mail_counts"];
         put?: never;
         post?: never;
@@ -1454,7 +1541,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Says that a message was judged wrongly: the domains of its recipients learn from its words. */
+        /** Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it. */
         post: operations["correct_message"];
         delete?: never;
         options?: never;
@@ -1469,10 +1556,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All moves from other servers. */
+        /** Lists the migrations. */
         get: operations["list_migrations"];
         put?: never;
-        /** Makes a move. Nothing is fetched until a run is asked for. */
+        /** Creates a migration. Nothing is fetched until a run is requested. */
         post: operations["add_migration"];
         delete?: never;
         options?: never;
@@ -1487,12 +1574,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One move. */
+        /** Returns a migration. */
         get: operations["get_migration"];
-        /** Changes a move. */
+        /** Updates a migration. */
         put: operations["change_migration"];
         post?: never;
-        /** Removes a move with its passwords and reports. What has come stays. */
+        /** Removes a migration with its passwords and reports. Migrated data is kept. */
         delete: operations["remove_migration"];
         options?: never;
         head?: never;
@@ -1508,7 +1595,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends a move: its passwords go, its reports stay, and mail of all its people is delivered here. */
+        /**
+         * Finishes a migration. Its passwords are deleted, its reports are kept, and mail for all its
+         *     users is delivered locally.
+         */
         post: operations["finish_migration"];
         delete?: never;
         options?: never;
@@ -1523,7 +1613,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who has files at the places of a move. IMAP does not tell who has a mailbox. */
+        /** Lists the owners of files at the sources of a migration. IMAP servers cannot list their users. */
         get: operations["find_movers"];
         put?: never;
         post?: never;
@@ -1540,10 +1630,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who moves, and how far each of them is. */
+        /** Lists the users of a migration with their progress. */
         get: operations["list_movers"];
         put?: never;
-        /** Adds people to a move, or changes their names and passwords at the old server. */
+        /** Adds users to a migration, or updates their login names and passwords for the old server. */
         post: operations["add_movers"];
         delete?: never;
         options?: never;
@@ -1561,7 +1651,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Takes somebody out of a move. What has come stays. */
+        /** Removes a user from a migration. Migrated data is kept. */
         delete: operations["remove_mover"];
         options?: never;
         head?: never;
@@ -1575,7 +1665,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The folders of somebody's last run, and what did not come. It names subjects, so asking is in the audit log. */
+        /**
+         * Returns the folders of a user's last run and the items that were not migrated. The report
+         *     contains subjects, so the access is recorded in the audit log.
+         */
         get: operations["mover_report"];
         put?: never;
         post?: never;
@@ -1594,7 +1687,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Asks for one run. The people are shown as waiting or working until it is over. */
+        /** Requests one run. The users are shown as waiting or working until it ends. */
         post: operations["run_movers"];
         delete?: never;
         options?: never;
@@ -1611,7 +1704,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** From now on, who is not switched is brought up to date again and again. */
+        /** Starts recurring synchronisation of all users who have not been switched over. */
         post: operations["start_migration"];
         delete?: never;
         options?: never;
@@ -1628,7 +1721,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends all runs. The next one goes on from there. */
+        /** Stops all runs. The next run resumes where they stopped. */
         post: operations["stop_migration"];
         delete?: never;
         options?: never;
@@ -1645,7 +1738,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** These people work here from now on: their mail is delivered here, and they get their last run. */
+        /**
+         * Switches users over to this server. Their mail is then delivered locally, and a final run
+         *     starts.
+         */
         post: operations["switch_movers"];
         delete?: never;
         options?: never;
@@ -1660,7 +1756,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All groups of networks. */
+        /** Lists the network groups. */
         get: operations["list_networks"];
         put?: never;
         post?: never;
@@ -1678,10 +1774,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Makes a group of networks, or replaces it. */
+        /** Creates or replaces a network group. */
         put: operations["put_networks"];
         post?: never;
-        /** Removes a group of networks that nothing names. */
+        /** Removes a network group. The group must not be in use. */
         delete: operations["remove_networks"];
         options?: never;
         head?: never;
@@ -1695,7 +1791,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** This document. */
+        /** Returns this OpenAPI document. */
         get: operations["openapi_document"];
         put?: never;
         post?: never;
@@ -1712,10 +1808,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Servers where mail waits. */
+        /** Lists the servers that are polled with ETRN. */
         get: operations["list_pickups"];
         put?: never;
-        /** Asks another server regularly for mail that waits there (ETRN). */
+        /** Adds a server to poll regularly with ETRN. */
         post: operations["create_pickup"];
         delete?: never;
         options?: never;
@@ -1731,10 +1827,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Changes where mail waits, and when it is asked for. */
+        /** Updates an ETRN server and its schedule. */
         put: operations["update_pickup"];
         post?: never;
-        /** A server is not asked any more. */
+        /** Removes an ETRN server. */
         delete: operations["remove_pickup"];
         options?: never;
         head?: never;
@@ -1750,7 +1846,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Asks now, and shows what both sides said. */
+        /** Polls an ETRN server now and returns the SMTP transcript. */
         post: operations["ask_pickup"];
         delete?: never;
         options?: never;
@@ -1767,7 +1863,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tries a place from this node. Nothing is kept. */
+        /** Tests a storage location from this node. Nothing is saved. */
         post: operations["try_place"];
         delete?: never;
         options?: never;
@@ -1782,7 +1878,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists who may act as others. */
+        /** Lists the accounts that may act as other users. */
         get: operations["list_proxies"];
         put?: never;
         post?: never;
@@ -1800,10 +1896,13 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Lets a user, or the members of a group, sign on as others by an authorization identity. Each use is in the audit log. */
+        /**
+         * Lets a user, or the members of a group, sign in as other users with a SASL authorization
+         *     identity. Every use is recorded in the audit log.
+         */
         put: operations["grant_proxy"];
         post?: never;
-        /** Takes the right to act as others back. */
+        /** Revokes the right to act as other users. */
         delete: operations["revoke_proxy"];
         options?: never;
         head?: never;
@@ -1836,7 +1935,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tries everything in the queue now. */
+        /** Retries all queued messages now. */
         post: operations["retry_queue"];
         delete?: never;
         options?: never;
@@ -1854,7 +1953,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Takes a message out of the queue. It is lost; the sender is not told. */
+        /** Deletes a message from the queue. The message is lost, and no bounce is sent. */
         delete: operations["remove_entry"];
         options?: never;
         head?: never;
@@ -1870,7 +1969,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tries one message now. */
+        /** Retries one queued message now. */
         post: operations["retry_entry"];
         delete?: never;
         options?: never;
@@ -1885,9 +1984,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The relay host for mail to outside. */
+        /** Returns the default relay host for outbound mail. */
         get: operations["get_relay"];
-        /** Sets the relay host for mail to outside, for all senders whose domain has no other. */
+        /**
+         * Sets the default relay host for outbound mail. It applies to all senders whose domain has no
+         *     relay host of its own.
+         */
         put: operations["set_relay"];
         post?: never;
         delete?: never;
@@ -1905,7 +2007,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Signs on at the relay host that is set and asks whether it takes mail for an address. Sends none, and shows what both said. */
+        /**
+         * Signs in to the configured relay host, checks whether it accepts a recipient and returns the
+         *     SMTP transcript. No mail is sent.
+         */
         post: operations["test_relay"];
         delete?: never;
         options?: never;
@@ -1920,7 +2025,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What other servers report of our domains: who sends in their name, and whether connections were encrypted. */
+        /**
+         * Returns what other servers report about the local domains: which hosts send mail in their name,
+         *     and whether connections were encrypted.
+         */
         get: operations["mail_reports"];
         put?: never;
         post?: never;
@@ -1937,7 +2045,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says where mail for an address goes, step by step. */
+        /** Shows step by step where mail for an address is delivered. */
         get: operations["resolve_address"];
         put?: never;
         post?: never;
@@ -1957,7 +2065,10 @@ export interface paths {
         /** Lists resources. */
         get: operations["list_resources"];
         put?: never;
-        /** Makes a room or a thing. It gets mail only if it has an address and somebody looks after it. */
+        /**
+         * Creates a room or a piece of equipment. It receives mail only if it has an address and a
+         *     manager.
+         */
         post: operations["create_resource"];
         delete?: never;
         options?: never;
@@ -1972,15 +2083,15 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One resource. */
+        /** Returns a resource. */
         get: operations["get_resource"];
         /**
-         * Changes a room or a thing. Of those of a directory only who looks after them, who books them, addresses, the description and whether the address
-         *     book shows them.
+         * Updates a resource. For one from an external directory, only the managers, bookers, addresses,
+         *     description and address book visibility can be changed.
          */
         put: operations["update_resource"];
         post?: never;
-        /** Removes a room or a thing. One of a directory comes back with the next complete reading. */
+        /** Removes a resource. One from an external directory is recreated by the next full sync. */
         delete: operations["remove_resource"];
         options?: never;
         head?: never;
@@ -1995,7 +2106,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Says who looks after a resource. */
+        /** Sets the managers of a resource. */
         put: operations["set_managers"];
         post?: never;
         delete?: never;
@@ -2011,10 +2122,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The restores of the last 30 days, without the lines of their previews. */
+        /** Lists the restores of the last 30 days, without their preview rows. */
         get: operations["list_restores"];
         put?: never;
-        /** Has the preview of a restore made. No mailbox changes until it is started. */
+        /** Prepares the preview of a restore. No mailbox is changed until the restore is started. */
         post: operations["prepare_restore"];
         delete?: never;
         options?: never;
@@ -2029,7 +2140,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** A restore with its preview, its progress or its report. */
+        /** Returns a restore with its preview, progress or report. */
         get: operations["get_restore"];
         put?: never;
         post?: never;
@@ -2048,7 +2159,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Stops a restore. What it has brought back stays. */
+        /** Cancels a restore. Items that have already been restored are kept. */
         post: operations["cancel_restore"];
         delete?: never;
         options?: never;
@@ -2063,7 +2174,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What a restore would do in one folder of its preview, item by item. It is noted in the audit log. */
+        /**
+         * Lists, item by item, what a restore would change in one folder of its preview. The access is
+         *     recorded in the audit log.
+         */
         get: operations["restore_changes"];
         put?: never;
         post?: never;
@@ -2082,7 +2196,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Does what the preview has shown. What has come or changed in a mailbox since is left alone. */
+        /**
+         * Starts a previewed restore. Items that have been added or changed since the preview are left
+         *     untouched.
+         */
         post: operations["start_restore"];
         delete?: never;
         options?: never;
@@ -2097,9 +2214,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The script that runs for everybody's mail, before those of domains and users. */
+        /** Returns the global Sieve script, which runs before the scripts of domains and users. */
         get: operations["get_script"];
-        /** Sets the script that runs for everybody's mail. */
+        /** Sets the global Sieve script. */
         put: operations["put_script"];
         post?: never;
         delete?: never;
@@ -2115,9 +2232,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whose mail is always or never wanted, by everybody. */
+        /** Returns the global allow and block lists. */
         get: operations["get_senders"];
-        /** Sets whose mail is always or never wanted, by everybody. */
+        /** Sets the global allow and block lists. */
         put: operations["put_senders"];
         post?: never;
         delete?: never;
@@ -2133,16 +2250,17 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who is signed on. */
+        /** Returns the signed-in caller. */
         get: operations["who_am_i"];
         put?: never;
         /**
-         * Signs on with name and password; sets the session cookie. Besides `sign_on_failed` the answer can be `second_factor` (send the code,
-         *     too), `password_expired` (send a new password, too; the remedy says what it must be like) and `password_expired_elsewhere` (it can
-         *     only be changed in the directory).
+         * Signs in with a name and password and sets the session cookie. Besides `sign_on_failed`, the
+         *     error code can be `second_factor` (also send the code), `password_expired` (also send a new
+         *     password; the remedy states the password policy) or `password_expired_elsewhere` (the password
+         *     can be changed only in the external directory).
          */
         post: operations["sign_on"];
-        /** Signs off. */
+        /** Signs out. */
         delete: operations["sign_off"];
         options?: never;
         head?: never;
@@ -2159,8 +2277,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Says that somebody has pressed a key or clicked: the idle time of the session begins anew. So it does with every operation that changes
-         *     something, and with nothing that only reads.
+         * Reports user activity, which resets the session's idle timer. Every operation that changes
+         *     something also resets it, while read-only operations do not.
          */
         post: operations["activity"];
         delete?: never;
@@ -2179,8 +2297,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Makes an application password for the caller. The password is asked for, and the code where there is a second factor, so that an
-         *     open browser is not enough.
+         * Creates an app password for the caller. The account password and any second-factor code are
+         *     required, so that an unattended browser is not sufficient.
          */
         post: operations["make_own_app_password"];
         delete?: never;
@@ -2199,7 +2317,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Takes back an application password of the caller. */
+        /** Revokes one of the caller's app passwords. */
         delete: operations["revoke_own_app_password"];
         options?: never;
         head?: never;
@@ -2214,8 +2332,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * A configuration profile for iPhone, iPad and Mac: mail, calendars, contacts and the address book of the caller. There is no password
-         *     in it.
+         * Returns a configuration profile for iPhone, iPad and Mac that sets up the caller's mail,
+         *     calendars, contacts and address book. The profile contains no password.
          */
         get: operations["apple_profile"];
         put?: never;
@@ -2233,7 +2351,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What was deleted in the caller's mailbox. */
+        /** Lists the recoverable items in the caller's mailbox. */
         get: operations["own_bin"];
         put?: never;
         post?: never;
@@ -2250,7 +2368,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The folders that something was deleted from in the caller's mailbox. */
+        /** Lists the folders of the caller's mailbox that have recoverable items. */
         get: operations["own_bin_folders"];
         put?: never;
         post?: never;
@@ -2269,7 +2387,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Gets things back from the bin of the caller's mailbox; 409 `mailbox_full` if not all fit. Asking again does no harm. */
+        /**
+         * Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
+         *     fit. The request can safely be repeated.
+         */
         post: operations["own_bin_recover"];
         delete?: never;
         options?: never;
@@ -2284,10 +2405,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The caller's calendars, lists of tasks, notebooks and address books, and those of others that he sees. */
+        /** Lists the caller's own and shared calendars, task lists, notebooks and address books. */
         get: operations["own_calendars"];
         put?: never;
-        /** Makes a calendar, a list of tasks, a notebook or an address book for the caller. */
+        /** Creates a calendar, task list, notebook or address book for the caller. */
         post: operations["make_own_calendar"];
         delete?: never;
         options?: never;
@@ -2303,10 +2424,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Gives a calendar or an address book of the caller another name. */
+        /** Renames one of the caller's calendars or address books. */
         put: operations["rename_own_calendar"];
         post?: never;
-        /** Removes a calendar or an address book of the caller with all that is in it. */
+        /** Removes one of the caller's calendars or address books with all its contents. */
         delete: operations["remove_own_calendar"];
         options?: never;
         head?: never;
@@ -2320,7 +2441,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** A calendar (`.ics`) or an address book (`.vcf`) of the caller as one file. */
+        /** Exports one of the caller's calendars (`.ics`) or address books (`.vcf`) as a single file. */
         get: operations["export_own_calendar"];
         put?: never;
         post?: never;
@@ -2340,8 +2461,9 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Takes a file into a calendar (`.ics`) or an address book (`.vcf`) of the caller: 50 MB and 20,000 entries at most. What is there by
-         *     its UID is replaced only if the file has a newer version. Nobody is invited.
+         * Imports a file of up to 50 MB and 20,000 entries into one of the caller's calendars (`.ics`) or
+         *     address books (`.vcf`). An entry with the same UID is replaced only by a newer version. No
+         *     invitations are sent.
          */
         post: operations["import_own_calendar"];
         delete?: never;
@@ -2358,10 +2480,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Publishes a calendar of the caller, or changes what it shows. An address that it has stays. */
+        /** Publishes one of the caller's calendars, or changes what is published. An existing URL is kept. */
         put: operations["publish_own_calendar"];
         post?: never;
-        /** Takes the address of a calendar of the caller back, for good. */
+        /** Permanently revokes the public URL of one of the caller's calendars. */
         delete: operations["withdraw_own_calendar"];
         options?: never;
         head?: never;
@@ -2375,15 +2497,15 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The certificates that the caller signs on with. */
+        /** Lists the caller's client certificates. */
         get: operations["own_certificates"];
         put?: never;
         /**
-         * Registers a certificate that names the caller. The password is asked for, and the code where there is a second factor, so that an open browser
-         *     is not enough.
+         * Registers a client certificate that names the caller. The password and any second-factor code
+         *     are required, so that an unattended browser is not sufficient.
          */
         post: operations["register_own_certificate"];
-        /** Takes back a certificate of the caller; sessions that were begun with it end. */
+        /** Removes one of the caller's client certificates and ends the sessions that were started with it. */
         delete: operations["remove_own_certificate"];
         options?: never;
         head?: never;
@@ -2397,7 +2519,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The caller's application passwords and whether there is a second factor. */
+        /** Returns the caller's app passwords and second-factor status. */
         get: operations["own_credentials"];
         put?: never;
         post?: never;
@@ -2416,7 +2538,11 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets a user, or the members of a group, send mail for the caller, and invite and answer in those of his calendars that they change. */
+        /**
+         * Adds a delegate for the caller. The user, or the members of the group, can send mail on the
+         *     caller's behalf, and can send and answer invitations in the caller's calendars to which they
+         *     have write access.
+         */
         post: operations["name_own_deputy"];
         delete?: never;
         options?: never;
@@ -2434,7 +2560,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Somebody no longer acts in the caller's name. */
+        /** Removes one of the caller's delegates. */
         delete: operations["dismiss_own_deputy"];
         options?: never;
         head?: never;
@@ -2448,7 +2574,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The caller's mail, calendars and contacts as a ZIP file. The audit log says so. */
+        /**
+         * Exports the caller's mail, calendars and contacts as a ZIP file. The export is recorded in the
+         *     audit log.
+         */
         get: operations["export_own_mailbox"];
         put?: never;
         post?: never;
@@ -2465,7 +2594,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The caller's own failed sign-ons, newest first: somebody else may be trying. */
+        /**
+         * Lists the failed sign-ins to the caller's account, newest first, so that the user can detect
+         *     attempts by others.
+         */
         get: operations["own_failures"];
         put?: never;
         post?: never;
@@ -2482,7 +2614,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The caller's folders of mail, who sees them, and his deputies. */
+        /** Lists the caller's mail folders, their shares and the caller's delegates. */
         get: operations["own_folders"];
         put?: never;
         post?: never;
@@ -2501,7 +2633,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Shares a folder of the caller, be it of mail, a calendar or an address book, or changes what somebody may do. The folder 0 is all of them. */
+        /**
+         * Shares one of the caller's mail folders, calendars or address books, or changes the access level
+         *     of a share. Folder 0 stands for all folders.
+         */
         post: operations["share_own_folder"];
         delete?: never;
         options?: never;
@@ -2519,7 +2654,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Somebody no longer sees a folder of the caller. */
+        /** Revokes a share of one of the caller's folders. */
         delete: operations["unshare_own_folder"];
         options?: never;
         head?: never;
@@ -2533,7 +2668,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How long the own mail stays. */
+        /** Returns the caller's effective retention policy. */
         get: operations["own_keeping"];
         put?: never;
         post?: never;
@@ -2550,7 +2685,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Signs on with a Kerberos ticket (RFC 4559), or by NTLM where it is on. Without a token the answer asks for one. */
+        /**
+         * Signs in with a Kerberos ticket (RFC 4559), or with NTLM if it is enabled. A request without a
+         *     token receives a challenge.
+         */
         get: operations["negotiate"];
         put?: never;
         post?: never;
@@ -2567,11 +2705,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How it stands with the caller's password: whether it can be changed here, and what a new one must be like. */
+        /** Returns whether the caller's password can be changed here, and the requirements for a new one. */
         get: operations["own_password"];
         /**
-         * Changes the caller's own password, in the external directory if it lives there and the source allows it. The one until now is asked for,
-         *     so that an open browser is not enough. All sessions of the account end; this browser gets a new one.
+         * Changes the caller's password, in the external directory if it is stored there and the source
+         *     allows it. The current password is required, so that an unattended browser is not sufficient.
+         *     All sessions of the account end, and this browser gets a new one.
          */
         put: operations["change_own_password"];
         post?: never;
@@ -2588,7 +2727,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Rooms and things that the caller may book, and whose calendars he may therefore see. */
+        /**
+         * Lists the rooms and equipment that the caller may book, and whose calendars the caller may
+         *     therefore see.
+         */
         get: operations["own_rooms"];
         put?: never;
         post?: never;
@@ -2605,9 +2747,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How the caller's mail is sorted, and the out-of-office reply. */
+        /** Returns the caller's mail rules and out-of-office reply. */
         get: operations["own_rules"];
-        /** Sets how the caller's mail is sorted, and the out-of-office reply. */
+        /** Sets the caller's mail rules and out-of-office reply. */
         put: operations["put_own_rules"];
         post?: never;
         delete?: never;
@@ -2623,9 +2765,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whose mail the caller always or never wants. */
+        /** Returns the caller's allow and block lists. */
         get: operations["own_senders"];
-        /** Sets whose mail the caller always or never wants. */
+        /** Sets the caller's allow and block lists. */
         put: operations["put_own_senders"];
         post?: never;
         delete?: never;
@@ -2643,7 +2785,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends all sessions of the caller, of the web and of mail programs, on all nodes; this one, too. */
+        /** Ends all web and mail client sessions of the caller on all nodes, including this session. */
         post: operations["sign_out_everywhere"];
         delete?: never;
         options?: never;
@@ -2659,7 +2801,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Says whether the caller's programs show a folder of somebody else, or, with the folder 0, the calendar of a room. */
+        /**
+         * Subscribes to or unsubscribes from another user's folder or, with folder 0, the calendar of a
+         *     room.
+         */
         put: operations["subscribe"];
         post?: never;
         delete?: never;
@@ -2677,11 +2822,14 @@ export interface paths {
         };
         get?: never;
         /**
-         * Turns the caller's second factor on, with a code that the telephone shows. All other sessions of the account end; this browser
-         *     goes on.
+         * Enables the caller's second factor with a code from the authenticator app. All other sessions of
+         *     the account end, and this browser stays signed in.
          */
         put: operations["confirm_totp"];
-        /** Begins to set up the caller's second factor. The password is asked for, so that an open browser is not enough. */
+        /**
+         * Starts setting up the caller's second factor. The password is required, so that an unattended
+         *     browser is not sufficient.
+         */
         post: operations["begin_totp"];
         delete?: never;
         options?: never;
@@ -2698,7 +2846,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Turns the caller's second factor off, with password and code. */
+        /** Disables the caller's second factor. The password and a code are required. */
         post: operations["remove_own_totp"];
         delete?: never;
         options?: never;
@@ -2713,7 +2861,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who moved or deleted messages in the caller's mailbox. */
+        /** Returns the mailbox audit log of the caller: who moved or deleted messages. */
         get: operations["own_trail"];
         put?: never;
         post?: never;
@@ -2748,7 +2896,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Sets a setting. */
+        /** Changes a setting. */
         put: operations["set_setting"];
         post?: never;
         delete?: never;
@@ -2764,7 +2912,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says that the set-up is done. */
+        /** Reports that the set-up is complete. */
         get: operations["setup_state"];
         put?: never;
         post?: never;
@@ -2781,10 +2929,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists shared mailboxes, those of a directory too. */
+        /** Lists shared mailboxes, including those from external directories. */
         get: operations["list_shared_mailboxes"];
         put?: never;
-        /** Makes a shared mailbox: its members have its folders among their own, and send as it. */
+        /** Creates a shared mailbox. Its members see its folders alongside their own and can send as it. */
         post: operations["create_shared_mailbox"];
         delete?: never;
         options?: never;
@@ -2802,7 +2950,7 @@ export interface paths {
         /** Lists sources with their state. */
         get: operations["list_sources"];
         put?: never;
-        /** Makes a source; it is read at once and kept current from then on. */
+        /** Creates a source. It is synchronised immediately and kept up to date afterwards. */
         post: operations["create_source"];
         delete?: never;
         options?: never;
@@ -2819,7 +2967,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Reads a source as it is described here and says what would be mapped. Writes nothing. */
+        /** Reads the described source and reports what would be mapped. This operation changes nothing. */
         post: operations["preview_source"];
         delete?: never;
         options?: never;
@@ -2834,12 +2982,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One source. */
+        /** Returns a source. */
         get: operations["get_source"];
-        /** Changes a source. */
+        /** Updates a source. */
         put: operations["update_source"];
         post?: never;
-        /** Removes a source; its accounts become disabled and stay. */
+        /** Removes a source. Its accounts are disabled but not removed. */
         delete: operations["remove_source"];
         options?: never;
         head?: never;
@@ -2855,7 +3003,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Chooses accounts of a directory by name, or chooses them no longer. */
+        /** Selects or deselects directory accounts by name. */
         post: operations["choose_entries"];
         delete?: never;
         options?: never;
@@ -2872,7 +3020,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Confirms that the accounts that are gone from a source are really gone, and reads it: they are disabled. */
+        /**
+         * Confirms the removal of the accounts that have disappeared from a source, and synchronises it.
+         *     Those accounts are disabled.
+         */
         post: operations["confirm_source"];
         delete?: never;
         options?: never;
@@ -2889,7 +3040,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Reads one entry of the directory and shows what the mapping makes of it. Writes nothing. */
+        /** Reads one directory entry and shows how it would be mapped. This operation changes nothing. */
         post: operations["preview_entry"];
         delete?: never;
         options?: never;
@@ -2906,7 +3057,11 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Has an administrator of the realm of an Open Directory make keys for the services of this cluster, and takes them into use. In an Active Directory: makes the keys of the user's account that has their names. */
+        /**
+         * Creates and installs keys for the services of this cluster. For Open Directory, give the
+         *     credentials of a realm administrator. For Active Directory, give those of the user account that
+         *     holds the service principal names, whose keys are then used.
+         */
         post: operations["make_keys"];
         delete?: never;
         options?: never;
@@ -2921,9 +3076,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How a source is mapped. */
+        /** Returns the mapping of a source. */
         get: operations["get_mapping"];
-        /** Changes how a source is mapped; it is read at once. */
+        /** Updates the mapping of a source, which is then synchronised immediately. */
         put: operations["set_mapping"];
         post?: never;
         delete?: never;
@@ -2941,7 +3096,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Reads a source now. */
+        /** Synchronises a source now. */
         post: operations["sync_source"];
         delete?: never;
         options?: never;
@@ -2956,7 +3111,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What the pages begin with. They ask for it when they were opened by a link of another site, which brings no cookie, and after a sign-on. */
+        /**
+         * Returns the initial data of the web UI. The UI requests it after signing in, and when it was
+         *     opened by a link on another site, because such a request carries no cookie.
+         */
         get: operations["start"];
         put?: never;
         post?: never;
@@ -2973,7 +3131,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The state of the node. */
+        /** Returns the status of the node. */
         get: operations["status"];
         put?: never;
         post?: never;
@@ -2993,7 +3151,7 @@ export interface paths {
         /** Lists templates. */
         get: operations["list_templates"];
         put?: never;
-        /** Makes a template. */
+        /** Creates a template. */
         post: operations["create_template"];
         delete?: never;
         options?: never;
@@ -3009,7 +3167,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Changes a template; users that were made from it stay as they are. */
+        /** Updates a template. Users that were created from it are not changed. */
         put: operations["update_template"];
         post?: never;
         /** Removes a template. */
@@ -3026,7 +3184,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All times that have a name. */
+        /** Lists the named time ranges. */
         get: operations["list_times"];
         put?: never;
         post?: never;
@@ -3044,10 +3202,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Gives times a name, or changes them. */
+        /** Creates or replaces a named time range. */
         put: operations["put_times"];
         post?: never;
-        /** Removes times that nothing names. */
+        /** Removes a time range. The time range must not be in use. */
         delete: operations["remove_times"];
         options?: never;
         head?: never;
@@ -3061,12 +3219,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What clients see. */
+        /** Returns the certificate that is presented to clients. */
         get: operations["get_tls"];
-        /** Takes a certificate into use on all nodes, within seconds. */
+        /** Installs a certificate. All nodes use it within seconds. */
         put: operations["put_tls"];
         post?: never;
-        /** Goes back to certificates of the domain's own authority. */
+        /** Reverts to certificates from the internal CA. */
         delete: operations["remove_tls"];
         options?: never;
         head?: never;
@@ -3080,7 +3238,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The domain's own authority, for clients to trust. */
+        /** Downloads the certificate of the internal CA, for clients to trust. */
         get: operations["get_tls_authority"];
         put?: never;
         post?: never;
@@ -3099,7 +3257,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends the lock-out of a user or of an address, on all nodes. */
+        /** Ends the lockout of a user or an IP address on all nodes. */
         post: operations["unlock"];
         delete?: never;
         options?: never;
@@ -3114,7 +3272,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Releases of all nodes, the update that is offered, and how the last round went. */
+        /** Returns the releases of all nodes, the staged update and the status of the last rolling update. */
         get: operations["update_status"];
         put?: never;
         post?: never;
@@ -3133,7 +3291,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Begins to fetch an update from a web server. How far it is, the status says. */
+        /** Starts downloading an update from a web server. The update status shows the progress. */
         post: operations["fetch_update"];
         delete?: never;
         options?: never;
@@ -3149,7 +3307,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Takes a part of an update, of at most 1 MiB. When all are there, its signature is checked. */
+        /** Uploads a chunk of an update, of at most 1 MiB. The signature is verified after the last chunk. */
         put: operations["put_update_part"];
         post?: never;
         delete?: never;
@@ -3167,7 +3325,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets the machine of this node start the release that was good before, at once. */
+        /** Reverts this node's machine to its previous working release immediately. */
         post: operations["revert_update"];
         delete?: never;
         options?: never;
@@ -3184,9 +3342,15 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Begins to update nodes with what is offered: one after the other, until the first failure. */
+        /**
+         * Starts a rolling update with the staged release. Nodes are updated one at a time, until the
+         *     first failure.
+         */
         post: operations["begin_round"];
-        /** Stops the round. A node that is being updated ends that; the ones after it stay as they are. */
+        /**
+         * Stops the rolling update. A node that is being updated finishes, and the remaining nodes are
+         *     left unchanged.
+         */
         delete: operations["stop_round"];
         options?: never;
         head?: never;
@@ -3203,7 +3367,7 @@ export interface paths {
         /** Lists users. */
         get: operations["list_users"];
         put?: never;
-        /** Makes a local user with a mailbox. */
+        /** Creates a local user with a mailbox. */
         post: operations["create_user"];
         delete?: never;
         options?: never;
@@ -3218,7 +3382,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** All users that the caller sees as a table. */
+        /** Exports the users that are visible to the caller as a table. */
         get: operations["export_users"];
         put?: never;
         post?: never;
@@ -3237,7 +3401,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Checks a table of users, and makes those of some of its lines. */
+        /** Validates a table of users and imports the selected rows. */
         post: operations["import_users"];
         delete?: never;
         options?: never;
@@ -3255,8 +3419,9 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Reads the users of a directory once, as tables to import: they become local users, and later changes in the directory are not
-         *     followed. Writes nothing.
+         * Reads the users of an external directory once and returns them as tables to import. Imported
+         *     users are local and do not follow later changes in the directory. This operation changes
+         *     nothing.
          */
         post: operations["directory_table"];
         delete?: never;
@@ -3274,7 +3439,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Reads a file as text: UTF-8, UTF-16, and the code pages of Windows, macOS and DOS. Writes nothing. */
+        /**
+         * Decodes a file from UTF-8, UTF-16 or a Windows, macOS or DOS code page. This operation changes
+         *     nothing.
+         */
         post: operations["table_text"];
         delete?: never;
         options?: never;
@@ -3289,23 +3457,25 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** One user, with what the mailbox uses. */
+        /** Returns a user with the mailbox usage. */
         get: operations["get_user"];
         /**
-         * Changes a user. Quotas of mapped users, rights, description and whether the address book shows them are changed here too;
-         *     everything else of mapped users is changed in their directory.
+         * Updates a user. For a user from an external directory, the quotas, rights, description and
+         *     address book visibility are changed here, and everything else is changed in the directory.
          */
         put: operations["update_user"];
         post?: never;
         /**
-         * Removes a user. One that an external directory still has is only disabled: it would come back.
-         * @description With `mail_to` the account is disabled at once, and removed when the other user has all messages: `successor` of the user says how far
-         *     that is. Asked again with another `mail_to`, that user gets what is left.
+         * Removes a user. A user who still exists in an external directory is only disabled, because the
+         *     next sync would recreate the account.
+         * @description With `mail_to`, the account is disabled immediately and removed once the target user has all
+         *     messages. The user's `successor` field shows the progress. If the request is repeated with a
+         *     different `mail_to`, that user receives the remainder.
          */
         delete: operations["remove_user"];
         options?: never;
         head?: never;
-        /** Changes some of a user, all of it or nothing; what is missing stays as it is. */
+        /** Updates some fields of a user atomically. Omitted fields are left unchanged. */
         patch: operations["change_user"];
         trace?: never;
     };
@@ -3318,7 +3488,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Makes an application password for a user, such as for a device without a keyboard. */
+        /** Creates an app password for a user, for example for a device without a keyboard. */
         post: operations["make_app_password"];
         delete?: never;
         options?: never;
@@ -3336,7 +3506,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Takes back an application password of a user. */
+        /** Revokes a user's app password. */
         delete: operations["revoke_app_password"];
         options?: never;
         head?: never;
@@ -3350,7 +3520,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What was deleted in a mailbox. The audit log says who looked. */
+        /** Lists the recoverable items in a mailbox. The access is recorded in the audit log. */
         get: operations["user_bin"];
         put?: never;
         post?: never;
@@ -3369,7 +3539,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Erases things from the bin of a mailbox for good; 409 `held` while a hold covers it. */
+        /**
+         * Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
+         *     mailbox.
+         */
         post: operations["user_bin_erase"];
         delete?: never;
         options?: never;
@@ -3384,7 +3557,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The folders that something was deleted from in a mailbox. */
+        /** Lists the folders of a mailbox that have recoverable items. */
         get: operations["user_bin_folders"];
         put?: never;
         post?: never;
@@ -3403,7 +3576,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Gets things back from the bin of a mailbox; 409 `mailbox_full` if not all fit. Asking again does no harm. */
+        /**
+         * Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
+         *     request can safely be repeated.
+         */
         post: operations["user_bin_recover"];
         delete?: never;
         options?: never;
@@ -3418,10 +3594,13 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** A user's calendars, lists of tasks, notebooks and address books, and those of others that he sees. Not what is in them. */
+        /**
+         * Lists a user's own and shared calendars, task lists, notebooks and address books, without their
+         *     contents.
+         */
         get: operations["user_calendars"];
         put?: never;
-        /** Makes a calendar, a list of tasks, a notebook or an address book for a user. */
+        /** Creates a calendar, task list, notebook or address book for a user. */
         post: operations["make_user_calendar"];
         delete?: never;
         options?: never;
@@ -3437,10 +3616,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Gives a calendar or an address book of a user another name. */
+        /** Renames a user's calendar or address book. */
         put: operations["rename_user_calendar"];
         post?: never;
-        /** Removes a calendar or an address book of a user with all that is in it. */
+        /** Removes a user's calendar or address book with all its contents. */
         delete: operations["remove_user_calendar"];
         options?: never;
         head?: never;
@@ -3454,7 +3633,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** A calendar (`.ics`) or an address book (`.vcf`) of a user as one file. The audit log says who took it. */
+        /**
+         * Exports a user's calendar (`.ics`) or address book (`.vcf`) as a single file. The export is
+         *     recorded in the audit log.
+         */
         get: operations["export_user_calendar"];
         put?: never;
         post?: never;
@@ -3474,8 +3656,9 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Takes a file into a calendar (`.ics`) or an address book (`.vcf`) of a user: 50 MB and 20,000 entries at most. What is there by its
-         *     UID is replaced only if the file has a newer version. Nobody is invited.
+         * Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book
+         *     (`.vcf`). An entry with the same UID is replaced only by a newer version. No invitations are
+         *     sent.
          */
         post: operations["import_user_calendar"];
         delete?: never;
@@ -3492,10 +3675,13 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Publishes a calendar of a user, or changes what it shows. An address that it has stays. The audit log says who was told it. */
+        /**
+         * Publishes a user's calendar, or changes what is published. An existing URL is kept. The audit
+         *     log records who obtained the URL.
+         */
         put: operations["publish_user_calendar"];
         post?: never;
-        /** Takes the address of a user's calendar back, for good. */
+        /** Permanently revokes the public URL of a user's calendar. */
         delete: operations["withdraw_user_calendar"];
         options?: never;
         head?: never;
@@ -3512,9 +3698,9 @@ export interface paths {
         /** Lists the certificates that are registered for a user. */
         get: operations["list_certificates"];
         put?: never;
-        /** Registers a certificate: whoever has its key signs on as the user from now on. */
+        /** Registers a client certificate. Anyone who has its private key can then sign in as the user. */
         post: operations["register_certificate"];
-        /** Takes a certificate back; sessions that were begun with it end. */
+        /** Removes a user's client certificate and ends the sessions that were started with it. */
         delete: operations["remove_certificate"];
         options?: never;
         head?: never;
@@ -3528,7 +3714,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** A user's application passwords and whether there is a second factor. */
+        /** Returns a user's app passwords and second-factor status. */
         get: operations["list_credentials"];
         put?: never;
         post?: never;
@@ -3547,7 +3733,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Names a deputy of a user, or a member of a shared mailbox. */
+        /** Adds a delegate to a user, or a member to a shared mailbox. */
         post: operations["name_user_deputy"];
         delete?: never;
         options?: never;
@@ -3565,7 +3751,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Somebody is no longer a deputy of a user, or a member of a shared mailbox. */
+        /** Removes a delegate from a user, or a member from a shared mailbox. */
         delete: operations["dismiss_user_deputy"];
         options?: never;
         head?: never;
@@ -3579,10 +3765,13 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** A user's folders of mail, who sees them, and his deputies. Not what is in them. */
+        /** Lists a user's mail folders, their shares and the user's delegates. No messages are returned. */
         get: operations["user_folders"];
         put?: never;
-        /** Makes a public folder of mail. It gets the rights of the one above it; at the top the whole domain reads it. */
+        /**
+         * Creates a public mail folder. It inherits the rights of its parent, and a top-level folder is
+         *     readable by the whole domain.
+         */
         post: operations["make_public_folder"];
         delete?: never;
         options?: never;
@@ -3598,10 +3787,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Gives a public folder of mail another name; those below it go along. */
+        /** Renames a public mail folder. Its subfolders move with it. */
         put: operations["rename_public_folder"];
         post?: never;
-        /** Removes a public folder of mail with all that is in it. */
+        /** Removes a public mail folder with all its messages. */
         delete: operations["remove_public_folder"];
         options?: never;
         head?: never;
@@ -3617,7 +3806,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Shares a folder of a user, be it of mail, a calendar or an address book, or changes what somebody may do. The folder 0 is all of them. */
+        /**
+         * Shares a user's mail folder, calendar or address book, or changes the access level of a share.
+         *     Folder 0 stands for all folders.
+         */
         post: operations["share_user_folder"];
         delete?: never;
         options?: never;
@@ -3635,7 +3827,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Somebody no longer sees a folder of a user. */
+        /** Revokes a share of a user's folder. */
         delete: operations["unshare_user_folder"];
         options?: never;
         head?: never;
@@ -3649,9 +3841,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How long the mail of a user stays. */
+        /** Returns the retention policy of a user. */
         get: operations["get_user_keeping"];
-        /** Says how long the mail of a user stays. Each value counts before that of the domain. */
+        /** Sets the retention policy of a user. Each value overrides that of the domain. */
         put: operations["put_user_keeping"];
         post?: never;
         delete?: never;
@@ -3667,9 +3859,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What becomes of a user's mail when the user is disabled or has expired. */
+        /** Returns how a user's mail is handled once the user is disabled or has expired. */
         get: operations["get_user_leaver_mail"];
-        /** Says what becomes of a user's mail when the user is disabled or has expired. It may be said before that happens. */
+        /**
+         * Sets how a user's mail is handled once the user is disabled or has expired. It can be set in
+         *     advance.
+         */
         put: operations["set_user_leaver_mail"];
         post?: never;
         delete?: never;
@@ -3686,7 +3881,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Asks a local user for a new password at the next sign-on, or no longer. The pages ask for it; mail programs are refused until then. */
+        /**
+         * Sets or clears the requirement that a local user change the password at the next sign-in. The
+         *     web UI prompts for the change, and mail clients are rejected until it is made.
+         */
         put: operations["set_must_change"];
         post?: never;
         delete?: never;
@@ -3719,7 +3917,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The photo of a user. */
+        /** Returns a user's photo. */
         get: operations["get_photo"];
         /** Sets the photo of a local user: a JPEG of at most 100 KiB. */
         put: operations["put_photo"];
@@ -3738,9 +3936,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How a user's mail is sorted, and the out-of-office reply. */
+        /** Returns a user's mail rules and out-of-office reply. */
         get: operations["user_rules"];
-        /** Sets how a user's mail is sorted, and the out-of-office reply: for who has forgotten it. */
+        /** Sets a user's mail rules and out-of-office reply, for example for a user who forgot to set one. */
         put: operations["put_user_rules"];
         post?: never;
         delete?: never;
@@ -3758,7 +3956,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends all sessions of a user, of the web and of mail programs, on all nodes. */
+        /** Ends all web and mail client sessions of a user on all nodes. */
         post: operations["sign_out_user"];
         delete?: never;
         options?: never;
@@ -3774,7 +3972,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Enables or disables a user. A disabled one cannot sign on; see `leaver-mail` for the mail. */
+        /**
+         * Enables or disables a user. A disabled user cannot sign in; see `leaver-mail` for how the user's
+         *     mail is handled.
+         */
         put: operations["set_state"];
         post?: never;
         delete?: never;
@@ -3793,7 +3994,10 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Turns a user's second factor off: the telephone is lost, and the recovery codes, too. */
+        /**
+         * Disables a user's second factor, for example when both the phone and the recovery codes are
+         *     lost.
+         */
         delete: operations["remove_totp"];
         options?: never;
         head?: never;
@@ -3807,7 +4011,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Who moved or deleted messages in a mailbox. The audit log says who looked. */
+        /**
+         * Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
+         *     in the audit log.
+         */
         get: operations["user_trail"];
         put?: never;
         post?: never;
@@ -3826,7 +4033,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends the lock-out of a user after failed sign-ons, and the lock of his mail to outside. */
+        /**
+         * Ends a user's lockout after failed sign-ins, and lifts any block on sending to external
+         *     recipients.
+         */
         post: operations["unlock_user"];
         delete?: never;
         options?: never;
@@ -3839,130 +4049,141 @@ export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
         /**
-         * @description What somebody may do with a folder of somebody else.
+         * @description The level of access to another user's folder.
          * @enum {string}
          */
         AccessLevel: "busy" | "read" | "write" | "own";
         /**
-         * @description From where a service may be used. Rules for a group of the user go before those for everybody; the address must be in a
-         *     network of one of the rules that count.
+         * @description Restricts the networks from which a service may be used. Rules for one of the user's groups take
+         *     precedence over rules for all users. The client address must be in a network of at least one
+         *     applicable rule.
          */
         AccessRuleInput: {
-            /** @description Switched off for a while. */
+            /** @description Whether the rule is disabled. */
             disabled?: boolean;
             /**
              * Format: uuid
-             * @description Members of this group; everybody if missing.
+             * @description The group to whose members the rule applies. The default is all users.
              */
             group?: string | null;
-            /** @description What it is called. */
+            /** @description The rule name. */
             name: string;
-            /** @description Networks such as `192.0.2.0/24`, and groups such as `@office`; empty: from nowhere. */
+            /**
+             * @description The allowed networks, such as `192.0.2.0/24`, and network groups, such as `@office`. An
+             *     empty list allows no network.
+             */
             networks?: string[];
-            /** @description `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all. */
+            /**
+             * @description The services: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`. An empty list means all
+             *     services.
+             */
             services?: string[];
         };
         /** @description An access rule. */
         AccessRuleView: {
-            /** @description Switched off. */
+            /** @description Whether the rule is disabled. */
             disabled: boolean;
             /**
              * Format: uuid
-             * @description Group; everybody if missing.
+             * @description The group to whose members the rule applies; null for all users.
              */
             group?: string | null;
-            /** @description Its name; missing if the group is no longer there. */
+            /** @description The group name; null if the group was removed. */
             group_name?: string | null;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The rule ID.
              */
             id: string;
-            /** @description What it is called. */
+            /** @description The rule name. */
             name: string;
-            /** @description Networks. */
+            /** @description The allowed networks. */
             networks: string[];
-            /** @description Services; empty: all. */
+            /** @description The services; empty for all services. */
             services: string[];
         };
-        /** @description What can be set for every account. */
+        /** @description The fields that can be set on every account. */
         AccountInput: {
-            /** @description Further addresses: local parts in its domain, or full addresses in our domains. */
+            /**
+             * @description Additional addresses: local parts in the account's domain, or full addresses in local
+             *     domains.
+             */
             addresses?: string[];
             /**
              * Format: int64
-             * @description `changed` of the account as it was when the change was begun; if it was changed since, nothing is done.
+             * @description The account's `changed` value when it was read. The request is rejected if the account has
+             *     changed since then.
              */
             changed?: number | null;
             /** @description Description for administrators. */
             description?: string;
-            /** @description How it is shown. */
+            /** @description The display name. */
             display_name?: string;
             /**
              * Format: uuid
-             * @description Its domain; the primary one if missing. Cannot be changed later.
+             * @description The domain ID. The default is the primary domain. It cannot be changed later.
              */
             domain?: string | null;
-            /** @description Name in the domain. */
+            /** @description The name within the domain. */
             name: string;
-            /** @description Whether the address book shows it; yes if missing. */
+            /** @description Whether the account appears in the address book. The default is true. */
             published?: boolean;
         };
-        /** @description What all accounts have in common. */
+        /** @description The fields common to all accounts. */
         AccountView: {
-            /** @description Further addresses: local parts in its domain, or full addresses. */
+            /** @description Additional addresses: local parts in the account's domain, or full addresses. */
             addresses: string[];
             /**
              * Format: int64
-             * @description When it was last changed.
+             * @description The time of the last change.
              */
             changed: number;
             /**
              * Format: int64
-             * @description When it was made, in milliseconds since the Unix epoch.
+             * @description The creation time, in milliseconds since the Unix epoch.
              */
             created: number;
             /** @description Description for administrators. */
             description: string;
-            /** @description Why not. */
+            /** @description The reason why the account is disabled. */
             disabled_because: string;
-            /** @description How it is shown. */
+            /** @description The display name. */
             display_name: string;
             /** @description Distinguished name in the external directory. */
             dn: string;
             /**
              * Format: uuid
-             * @description Its domain.
+             * @description The domain ID.
              */
             domain: string;
-            /** @description Name of its domain. */
+            /** @description The domain name. */
             domain_name: string;
-            /** @description Whether it may be used. */
+            /** @description Whether the account is enabled. */
             enabled: boolean;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The account ID.
              */
             id: string;
-            /** @description The address that is shown; empty if it has none. */
+            /** @description The primary address; empty if the account has none. */
             mail: string;
-            /** @description Whether it comes from an external directory and is changed there. */
+            /** @description Whether the account comes from an external directory and is managed there. */
             mapped: boolean;
-            /** @description Name in the domain: login name, group name, pattern of an alias. */
+            /** @description The name within the domain: a login name, a group name or an alias pattern. */
             name: string;
-            /** @description Whether the address book shows it. */
+            /** @description Whether the account appears in the address book. */
             published: boolean;
         };
-        /** @description What is done with a message. */
+        /** @description An action that a rule applies to a message. */
         Action: {
             /** @enum {string} */
             do: "move";
-            /** @description Into this folder, which is made if it is not there. */
+            /** @description Moves the message to this folder, which is created if necessary. */
             with: string;
         } | {
             /** @enum {string} */
             do: "copy";
-            /** @description A copy into this folder. */
+            /** @description Copies the message to this folder. */
             with: string;
         } | {
             /** @enum {string} */
@@ -3973,216 +4194,227 @@ export interface components {
         } | {
             /** @enum {string} */
             do: "forward";
-            /** @description To this address as well. */
+            /** @description Forwards a copy of the message to this address. */
             with: string;
         } | {
             /** @enum {string} */
             do: "delete";
         };
-        /** @description An administrator of the directory. The password is used once and not kept. */
+        /** @description A directory administrator's credentials. The password is used once and is not stored. */
         AdministratorInput: {
             /**
              * Format: password
-             * @description His password.
+             * @description The administrator's password.
              */
             password: string;
             /** @description `Administrator`, `user@domain` or `DOMAIN\user`. */
             user: string;
         };
-        /** @description The node to let in. */
+        /** @description The node to admit. */
         AdmitInput: {
-            /** @description The fingerprint that it shows, as `waiting` of the invite has it. */
+            /** @description The node's fingerprint, as shown in the invite's `waiting` field. */
             fingerprint: string;
         };
-        /** @description An alias to make or to change. */
+        /** @description An alias to create or update. */
         AliasInput: components["schemas"]["AccountInput"] & {
-            /** @description Where mail goes: full addresses, or names in the domain of the alias. */
+            /** @description The delivery targets: full addresses, or names in the alias's domain. */
             targets: string[];
         };
         /** @description A page of aliases. */
         AliasPage: {
-            /** @description The page. */
+            /** @description The aliases on this page. */
             items: components["schemas"]["AliasView"][];
-            /** @description How many there are in all. */
+            /** @description The total number of aliases. */
             total: number;
         };
         /** @description An alias. */
         AliasView: components["schemas"]["AccountView"] & {
-            /** @description Those of them that nobody has, such as users who were removed. */
+            /** @description The targets that do not exist, such as removed users. */
             dead_targets: components["schemas"]["DeadTarget"][];
-            /** @description Where mail goes: full addresses, or names in the domain of the alias. */
+            /** @description The delivery targets: full addresses, or names in the alias's domain. */
             targets: string[];
         };
-        /** @description All times. */
+        /** @description All time ranges. */
         AllTimes: {
-            /** @description By name. */
+            /** @description The time ranges, sorted by name. */
             items: components["schemas"]["TimesView"][];
         };
-        /** @description A new application password. */
+        /** @description An app password to create. */
         AppPasswordInput: {
-            /** @description What to call it, such as the device. */
+            /** @description A name, such as that of the device. */
             name: string;
-            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`. */
+            /**
+             * @description The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+             *     An empty list means all except `http`.
+             */
             services?: string[];
         };
-        /** @description An application password. What it is is shown when it is made, and never again. */
+        /** @description An app password. The password itself is shown only once, when it is created. */
         AppPasswordView: {
             /**
              * Format: int64
-             * @description When it was made, in milliseconds since the Unix epoch.
+             * @description The creation time, in milliseconds since the Unix epoch.
              */
             created: number;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The ID of the app password.
              */
             id: string;
-            /** @description From where. */
+            /** @description The client address of the last use. */
             last_address?: string | null;
-            /** @description For which service. */
+            /** @description The service of the last use. */
             last_service?: string | null;
             /**
              * Format: int64
-             * @description When it was used last, up to an hour late.
+             * @description The time of the last use, which can lag by up to an hour.
              */
             last_used?: number | null;
-            /** @description What it is called. */
+            /** @description The name of the app password. */
             name: string;
-            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`. */
+            /**
+             * @description The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+             *     An empty list means all except `http`.
+             */
             services: string[];
         };
-        /** @description What is set for a domain, or for all. What a domain leaves out is taken from what is set for all. */
+        /**
+         * @description The appearance settings of a domain, or the global ones. A domain inherits the global value of
+         *     any field that it omits.
+         */
         AppearanceForm: {
             /**
-             * @description The main colour, `#rrggbb`; white text on it must be legible (4.5:1).
+             * @description The primary colour, as `#rrggbb`. White text on it must have a contrast ratio of at least
+             *     4.5:1.
              * @default null
              */
             colour: string | null;
             /**
-             * @description Whether mail is shown in conversations to those who have not chosen.
+             * @description Whether mail is grouped into conversations by default.
              * @default null
              */
             conversations: boolean | null;
             /**
-             * @description Whether their rules may pass mail on to other servers.
+             * @description Whether users' rules may forward mail to external addresses.
              * @default null
              */
             forward_outside: boolean | null;
             /**
-             * @description Host names whose sign-on page is this domain's. Only full administrators change them.
+             * @description The host names that show this domain's sign-in page. Only full administrators can change
+             *     them.
              * @default []
              */
             hosts: string[];
             /**
              * Format: int64
-             * @description Longest time without a key or a click, if that is shorter than `http.idle_seconds`.
+             * @description The idle timeout. It applies if it is shorter than `http.idle_seconds`.
              * @default null
              */
             idle_seconds: number | null;
             /**
-             * @description Language of those whose browser asks for none that there is, such as `de`.
+             * @description The language to use when the browser requests no supported one, such as `de`.
              * @default null
              */
             language: string | null;
             /**
-             * @description Up to 8 links on the sign-on page and in the menu.
+             * @description Up to 8 links for the sign-in page and the menu.
              * @default null
              */
             links: components["schemas"]["AppearanceLink"][] | null;
             /**
-             * @description Where the logo is fetched. It is set by an operation of its own.
+             * @description The URL of the logo. The logo is set by a separate operation.
              * @default null
              */
             logo: string | null;
             /**
              * Format: int64
-             * @description Largest file that is attached on the pages.
+             * @description The maximum size of an attachment in webmail.
              * @default null
              */
             max_attachment_bytes: number | null;
             /**
-             * @description Stands where the product's name would.
+             * @description The name that is shown instead of the product name.
              * @default null
              */
             name: string | null;
             /**
-             * @description A line on the sign-on page.
+             * @description A notice for the sign-in page.
              * @default null
              */
             notice: string | null;
             /**
-             * @description Whether browsers may keep mail.
+             * @description Whether browsers may store mail for offline use.
              * @default null
              */
             offline: boolean | null;
             /**
-             * @description Whether they may see pictures that mail names at other servers.
+             * @description Whether users may load remote images in messages.
              * @default null
              */
             remote_pictures: boolean | null;
             /**
-             * @description Whether users' mail rules are taken and run. Out-of-office replies always are.
+             * @description Whether users' mail rules are accepted and run. Out-of-office replies are always allowed.
              * @default null
              */
             rules: boolean | null;
             /**
              * Format: int64
-             * @description Longest session, if that is shorter than `http.session_seconds`.
+             * @description The maximum session lifetime. It applies if it is shorter than `http.session_seconds`.
              * @default null
              */
             session_seconds: number | null;
             /**
-             * @description Signature of those who have none.
+             * @description The default signature.
              * @default null
              */
             signature: string | null;
         };
-        /** @description A link to the help desk, the imprint and the like. */
+        /** @description A link, for example to the help desk or the legal notice. */
         AppearanceLink: {
-            /** @description What is shown. */
+            /** @description The link text. */
             label: string;
-            /** @description Where it leads: `https://`, `http://`, `mailto:` or `tel:`. */
+            /** @description The target, which starts with `https://`, `http://`, `mailto:` or `tel:`. */
             url: string;
         };
-        /** @description What a part of a check has found. */
+        /** @description The result of one stage of an integrity check. */
         ArchiveCheck: {
             /**
              * Format: int64
-             * @description Messages that retention has erased.
+             * @description The number of messages that retention has erased.
              */
             erased: number;
             /**
              * Format: int32
-             * @description Messages that were read and are unchanged.
+             * @description The number of messages that were read and are unchanged.
              */
             messages: number;
             /**
              * Format: int32
-             * @description The check goes on behind this record.
+             * @description The record after which the check continues.
              */
             next?: number | null;
-            /** @description What is wrong. */
+            /** @description The problems found. */
             problems: string[];
         };
-        /** @description A page of what was found. */
+        /** @description A page of search results. */
         ArchiveFound: {
             /**
              * Format: int32
-             * @description Records that were passed over because they are not what they were.
+             * @description The number of records that were skipped because they have been altered.
              */
             damaged: number;
-            /** @description The newest first. */
+            /** @description The messages, newest first. */
             items: components["schemas"]["ArchivedMessage"][];
             /** @description Where the next page begins. */
             next?: string | null;
         };
-        /** @description How long some mail stays. What is left out does not matter. */
+        /** @description A retention rule. An omitted criterion matches all mail. */
         ArchiveRetention: {
             /** @description Mail from or to this address. */
             address?: string | null;
             /**
              * Format: int32
-             * @description 1 to 36,500; none: for ever.
+             * @description The retention period, from 1 to 36,500 days; null to keep the mail indefinitely.
              */
             days?: number | null;
             /** @description `in`, `out`, `internal` or `relayed`. */
@@ -4190,57 +4422,61 @@ export interface components {
             /** @description Mail of this domain. */
             domain?: string | null;
         };
-        /** @description What is archived, and for how long. */
+        /** @description The rules for which mail is archived, and for how long. */
         ArchiveRules: {
-            /** @description The longest one that fits counts. Mail that none fits stays for ever. */
+            /**
+             * @description The retention rules. The longest matching rule applies, and mail that matches none is kept
+             *     indefinitely.
+             */
             retention: components["schemas"]["ArchiveRetention"][];
-            /** @description What is archived; without any, nothing is. */
+            /** @description The mail to archive. If the list is empty, nothing is archived. */
             scopes: components["schemas"]["ArchiveScope"][];
         };
-        /** @description What is archived of a domain. */
+        /** @description The mail of a domain that is archived. */
         ArchiveScope: {
-            /** @description Of `in`, `out`, `internal` and `relayed`. */
+            /** @description Any of `in`, `out`, `internal` and `relayed`. */
             directions: string[];
-            /** @description Its name; none: all that have no scope of their own. */
+            /** @description The domain name; null for all domains without a scope of their own. */
             domain?: string | null;
         };
-        /** @description A record that is never erased, and stands for all before it. */
+        /** @description A record that is never erased, and whose hash covers all earlier records. */
         ArchiveSeal: {
-            /** @description Its BLAKE3 hash. */
+            /** @description The BLAKE3 hash of the record. */
             hash: string;
             /**
              * Format: int32
-             * @description Its number.
+             * @description The record number.
              */
             number: number;
         };
-        /** @description The mail that one store has accepted in one month. */
+        /** @description The mail that one store accepted in one month. */
         ArchiveVolume: {
             /**
              * Format: int64
-             * @description Sum of their sizes. Bytes that a mailbox of the same store has too are stored once.
+             * @description The total size of the messages. Content that is also in a mailbox of the same store is
+             *     stored only once.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description Messages that retention has erased.
+             * @description The number of messages erased by retention.
              */
             erased: number;
-            /** @description Its id, as the audit log has it. */
+            /** @description The volume ID, as it appears in the audit log. */
             id: string;
             /**
              * Format: int32
-             * @description Messages in it.
+             * @description The number of messages.
              */
             messages: number;
-            /** @description Such as `2026-12`. */
+            /** @description The month, such as `2026-12`. */
             month: string;
-            /** @description What was found wrong when it was to be sealed. */
+            /** @description The problem that was found when the volume was due to be sealed. */
             problem: string;
             seal?: components["schemas"]["ArchiveSeal"] | null;
             /**
              * Format: int64
-             * @description Where it is; none if it was sealed and no store has it.
+             * @description The store that holds the volume; null if the volume was sealed and no store has it.
              */
             store?: number | null;
         };
@@ -4248,553 +4484,576 @@ export interface components {
         ArchivedMessage: {
             /**
              * Format: int64
-             * @description When it was accepted, in milliseconds since the Unix epoch.
+             * @description When the message was accepted, in milliseconds since the Unix epoch.
              */
             at: number;
-            /** @description The address in From. */
+            /** @description The address in the From header. */
             author: string;
-            /** @description BLAKE3 hash of the message, as it was taken when it was accepted. */
+            /** @description The BLAKE3 hash of the message, computed when it was accepted. */
             blake3: string;
-            /** @description From where it came; none if this program has made it. */
+            /** @description The address of the sending client. It is absent if the server generated the message. */
             client?: string | null;
-            /** @description Its id in the history of messages. */
+            /** @description The id of the message in message tracking. */
             delivery: string;
-            /** @description Of `in`, `out`, `internal` and `relayed`. */
+            /** @description One or more of `in`, `out`, `internal` and `relayed`. */
             directions: string[];
-            /** @description Its volume and its number there. */
+            /** @description The message id, consisting of the volume and the record number. */
             id: string;
-            /** @description The recipients of the envelope, hidden ones too. */
+            /** @description The envelope recipients, including Bcc recipients. */
             recipients: components["schemas"]["ArchivedRecipient"][];
-            /** @description The sender of the envelope; empty for reports. */
+            /** @description The envelope sender. It is empty for bounces and other delivery reports. */
             sender: string;
-            /** @description The account that has sent it, then who was signed on if that is somebody else. */
+            /** @description The sending account, followed by the signed-in user if that is a different account. */
             signed_on: string[];
             /**
              * Format: int32
-             * @description In bytes.
+             * @description The size in bytes.
              */
             size: number;
-            /** @description The beginning of its subject. */
+            /** @description The subject, truncated if it is long. */
             subject: string;
         };
         /** @description A recipient of an archived message. */
         ArchivedRecipient: {
-            /** @description As it was given. */
+            /** @description The address as given in the envelope. */
             address: string;
-            /** @description Whom it led to. */
+            /** @description The recipients that the address expanded to. */
             reached: string[];
         };
-        /** @description A line of the audit log. */
+        /** @description An audit log entry. */
         AuditLine: {
             /**
              * Format: int64
-             * @description When, in milliseconds since the Unix epoch.
+             * @description The time of the entry, in milliseconds since the Unix epoch.
              */
             at: number;
             /**
              * Format: int64
-             * @description Ascending.
+             * @description The sequence number, which increases with each entry.
              */
             sequence: number;
-            /** @description What. */
+            /** @description The description of the action. */
             text: string;
-            /** @description By whom: an address, or what the node did by itself. */
+            /** @description The actor: an address, or the name of an automatic task. */
             who: string;
         };
-        /** @description Authorities to believe. */
+        /** @description The CAs to trust. */
         AuthorityInput: {
-            /** @description One certificate or several, in PEM. */
+            /** @description One or more certificates in PEM format. */
             certificate: string;
         };
         /** @description The cluster's certificate authority. */
         AuthorityView: {
             /**
              * Format: int64
-             * @description Days until it ends.
+             * @description The number of days until the CA certificate expires.
              */
             days?: number | null;
-            /** @description SHA-256 of its certificate, in hexadecimal. */
+            /** @description The SHA-256 fingerprint of the CA certificate, in hexadecimal. */
             fingerprint: string;
-            /** @description SHA-256 of the new one while it is being replaced; empty when it is not. */
+            /** @description The SHA-256 fingerprint of the new CA during a rotation; otherwise empty. */
             next_fingerprint: string;
-            /** @description Nodes that have not yet a certificate of the new one. */
+            /** @description The nodes that do not yet have a certificate from the new CA. */
             waiting_for: number[];
         };
         /** @description An out-of-office reply. */
         Away: {
             /**
-             * @description Nobody else gets one.
+             * @description Whether only internal senders receive a reply.
              * @default false
              */
             colleagues_only: boolean;
             /**
-             * @description Whether it is sent.
+             * @description Whether the reply is sent.
              * @default false
              */
             enabled: boolean;
             /**
-             * @description First day, such as `2026-12-24`; empty: from now on.
+             * @description The first day, such as `2026-12-24`. If empty, replies start immediately.
              * @default
              */
             from: string;
             /**
-             * @description For everybody else; empty: the same.
+             * @description The reply to external senders. If empty, they receive `text`.
              * @default
              */
             outside: string;
             /**
-             * @description Subject; empty: that of the message, with a word before it.
+             * @description The subject. If empty, the subject of the incoming message is used with a prefix.
              * @default
              */
             subject: string;
             /**
-             * @description For colleagues.
+             * @description The reply to internal senders.
              * @default
              */
             text: string;
             /**
-             * @description Last day; empty: until it is turned off.
+             * @description The last day. If empty, replies continue until they are turned off.
              * @default
              */
             until: string;
         };
-        /** @description How a backup is encrypted. */
+        /** @description A request for an encrypted backup file. */
         BackupInput: {
-            /** @description Opens the backup. It is kept nowhere: without it the backup is worth nothing. */
+            /**
+             * @description The passphrase that decrypts the backup. It is not stored, and the backup cannot be restored
+             *     without it.
+             */
             passphrase: string;
             /**
              * Format: uuid
-             * @description With `point`: the file is made of a restore point of this plan instead of the present.
+             * @description With `point`, builds the file from a restore point of this plan instead of from the current
+             *     data.
              */
             plan?: string | null;
             /**
              * Format: int64
-             * @description That point.
+             * @description The restore point of `plan`.
              */
             point?: number | null;
         };
         /**
-         * @description What a plan does.
+         * @description A job of a backup plan.
          * @enum {string}
          */
         BackupJob: "backup" | "rehearsal";
-        /** @description A plan, and how it has fared. */
+        /** @description A backup plan with its status. */
         BackupPlan: {
-            /** @description What somebody has asked for and is not over yet. */
+            /** @description The requested jobs that have not finished. */
             asked: components["schemas"]["BackupJob"][];
-            /** @description Another cluster writes to the place: this one only reads, until the plan is taken over. */
+            /**
+             * @description Whether another cluster writes to the target. This cluster only reads from it until the plan
+             *     is taken over.
+             */
             foreign: boolean;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The id of the plan.
              */
             id: string;
             last?: components["schemas"]["BackupRun"] | null;
             last_good?: components["schemas"]["RestorePoint"] | null;
-            /** @description Where its backups go. */
+            /** @description The backup target. */
             location: components["schemas"]["PlaceLocation"];
-            /** @description What it is called. */
+            /** @description The name of the plan. */
             name: string;
             /**
              * Format: int64
-             * @description When it runs next, in milliseconds since 1970; may have passed.
+             * @description The time of the next backup, in milliseconds since the Unix epoch. It may be in the past.
              */
             next?: number | null;
-            /** @description It runs only when somebody asks. */
+            /** @description Whether the plan runs only on request. */
             paused: boolean;
-            /** @description The same in one line. */
+            /** @description The backup target as one line of text. */
             place: string;
             progress?: components["schemas"]["BackupProgress"] | null;
             rehearsal?: components["schemas"]["BackupRehearsal"] | null;
             /**
              * Format: int32
-             * @description Days between rehearsals; 0: only when somebody asks.
+             * @description The number of days between restore tests. With 0, tests run only on request.
              */
             rehearsal_days: number;
-            /** @description Which restore points stay. */
+            /** @description Which restore points are kept. */
             retention: components["schemas"]["BackupRetention"];
-            /** @description When it runs. */
+            /** @description The schedule. */
             timetable: components["schemas"]["BackupTimetable"];
-            /** @description What needs attention. */
+            /** @description Alerts that need attention. */
             troubles: components["schemas"]["BackupTrouble"][];
-            /** @description The time zone of that. */
+            /** @description The time zone of the schedule. */
             zone: string;
         };
-        /** @description A plan as it is to be. */
+        /** @description The settings of a backup plan. */
         BackupPlanInput: {
-            /** @description Where its backups go. */
+            /** @description The backup target. */
             location: components["schemas"]["PlaceLocation"];
-            /** @description What it is called. */
+            /** @description The name of the plan. */
             name: string;
             /**
-             * @description Opens the backups when all nodes are lost; it is kept nowhere. A new plan needs one: where backups lie already, theirs. For a
-             *     plan that is there, it replaces the one before.
+             * @description The passphrase that opens the backups if all nodes are lost. It is not stored. A new plan
+             *     requires one; if the target already holds backups, give their passphrase. For an existing
+             *     plan, it replaces the previous passphrase.
              */
             passphrase?: string | null;
-            /** @description It runs only when somebody asks. */
+            /** @description Whether the plan runs only on request. */
             paused?: boolean;
             /**
              * Format: int32
-             * @description After so many days the newest point is restored on trial; 0: only when somebody asks.
+             * @description The number of days between restore tests of the newest restore point. With 0, tests run only
+             *     on request.
              */
             rehearsal_days?: number;
-            /** @description Which restore points stay. */
+            /** @description Which restore points are kept. */
             retention?: components["schemas"]["BackupRetention"];
-            /** @description Password of the share, or secret key of S3. Left out: as before, if the place is the same. */
+            /**
+             * @description The password of the share, or the S3 secret key. If it is omitted and the target is
+             *     unchanged, the stored secret is kept.
+             */
             secret?: string | null;
-            /** @description When it runs. */
+            /** @description The schedule. */
             timetable?: components["schemas"]["BackupTimetable"];
         };
-        /** @description All plans. */
+        /** @description All backup plans. */
         BackupPlans: {
-            /** @description By name. */
+            /** @description The plans, sorted by name. */
             items: components["schemas"]["BackupPlan"][];
         };
-        /** @description How far a job is. */
+        /** @description The progress of a job. */
         BackupProgress: {
             /**
              * Format: int64
-             * @description When it was begun, in milliseconds since 1970.
+             * @description When the job started, in milliseconds since the Unix epoch.
              */
             began: number;
             /**
              * Format: int64
-             * @description Bytes of messages that were read.
+             * @description The number of message bytes read.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description Mailboxes that are done.
+             * @description The number of mailboxes that have been processed.
              */
             done: number;
-            /** @description Which. */
+            /** @description The type of job. */
             job: components["schemas"]["BackupJob"];
             /**
              * Format: int64
-             * @description All mailboxes.
+             * @description The total number of mailboxes.
              */
             mailboxes: number;
-            /** @description What it is doing, in words. */
+            /** @description A description of the current step. */
             step: string;
         };
-        /** @description What came of a rehearsal. */
+        /** @description The result of a restore test. */
         BackupRehearsal: {
             /**
              * Format: int64
-             * @description When it was begun, in milliseconds since 1970.
+             * @description When the test started, in milliseconds since the Unix epoch.
              */
             began: number;
             /**
              * Format: int64
-             * @description Bytes of those.
+             * @description Their total size in bytes.
              */
             bytes: number;
-            /** @description Files that are missing or damaged; the first 20. */
+            /** @description The files that are missing or damaged (the first 20). */
             damaged: string[];
-            /** @description What did not come back; the first 20. */
+            /** @description The data that was not restored correctly (the first 20 entries). */
             differences: string[];
             /**
              * Format: int64
-             * @description When it ended.
+             * @description When the test ended.
              */
             ended: number;
-            /** @description Why it did not come to its end. */
+            /** @description Why the test did not finish. */
             error?: string | null;
             /**
              * Format: int64
-             * @description Mailboxes that were restored.
+             * @description The number of mailboxes restored.
              */
             mailboxes: number;
             /**
              * Format: int64
-             * @description Messages that came back with their flags and hashes.
+             * @description The number of messages restored with matching flags and hashes.
              */
             messages: number;
-            /** @description Whether everything came back as it was saved, and every file is whole. */
+            /** @description Whether all data was restored as it was saved and every file is intact. */
             passed: boolean;
             point?: components["schemas"]["RestorePoint"] | null;
         };
-        /** @description Which restore points stay. Only days, weeks and months that have one count: while no backups are made, none goes. */
+        /**
+         * @description Which restore points are kept. Only days, weeks and months that have a restore point are
+         *     counted, so none expires while no backups are made.
+         */
         BackupRetention: {
             /**
              * Format: int32
-             * @description All of so many days.
+             * @description Keep all restore points for this many days.
              */
             days: number;
             /**
              * Format: int32
-             * @description The last one of each of so many months.
+             * @description Keep the last restore point of each month for this many months.
              */
             months: number;
             /**
              * Format: int32
-             * @description The last one of each of so many weeks.
+             * @description Keep the last restore point of each week for this many weeks.
              */
             weeks: number;
         };
-        /** @description What came of a run. */
+        /** @description The result of a backup run. */
         BackupRun: {
             /**
              * Format: int64
-             * @description When it was begun, in milliseconds since 1970.
+             * @description When the run started, in milliseconds since the Unix epoch.
              */
             began: number;
-            /** @description Files at the place that were missing or damaged; the first 20. The new point does not lack what they had. */
+            /**
+             * @description The files on the target that were missing or damaged (the first 20). The new restore point
+             *     is not affected by them.
+             */
             damaged: string[];
             /**
              * Format: int64
-             * @description When it ended.
+             * @description When the run ended.
              */
             ended: number;
-            /** @description Why it made none. */
+            /** @description Why no restore point was created. */
             error?: string | null;
-            /** @description Older points that rely on files that are gone. */
+            /** @description Older restore points that depend on missing files. */
             lacking: number[];
-            /** @description What could not be read from stores; the first 20. */
+            /** @description The data that could not be read from stores (the first 20 entries). */
             missed: string[];
             point?: components["schemas"]["RestorePoint"] | null;
             /**
              * Format: int64
-             * @description Questions to stores.
+             * @description The number of requests sent to stores.
              */
             questions: number;
             /**
              * Format: int64
-             * @description Bytes of messages that were read from stores.
+             * @description The number of message bytes read from stores.
              */
             read: number;
             /**
              * Format: int64
-             * @description Points whose time was over.
+             * @description The number of expired restore points that were deleted.
              */
             removed: number;
             /**
              * Format: int64
-             * @description Bytes that were sent, and read back.
+             * @description The number of bytes uploaded and verified.
              */
             sent: number;
             /**
              * Format: int64
-             * @description Bytes of all restore points at the place afterwards.
+             * @description The size in bytes of all restore points on the target after the run.
              */
             stored: number;
-            /** @description Why old points or files could not be removed. */
+            /** @description Why old restore points or files could not be deleted. */
             untidy?: string | null;
         };
-        /** @description What is known of backups. */
+        /** @description The status of backup downloads. */
         BackupStatus: {
             last?: components["schemas"]["LastBackup"] | null;
         };
-        /** @description When a plan runs, by the time zone of the node. */
+        /** @description When a plan runs, in the node's time zone. */
         BackupTimetable: {
-            /** @description At which time, such as `01:00`. */
+            /** @description The time of day, such as `01:00`. */
             time: string;
-            /** @description On which days: 1 is Monday, 7 is Sunday. */
+            /** @description The days of the week, from 1 (Monday) to 7 (Sunday). */
             weekdays: number[];
         };
-        /** @description Something about a plan that needs attention. */
+        /** @description An alert about a backup plan. */
         BackupTrouble: {
-            /** @description Whether mail is without a backup that it should have. */
+            /** @description Whether mail lacks a backup that it should have. */
             grave: boolean;
-            /** @description Stays the same as long as it is the same trouble: administrators get one message for each. */
+            /** @description A key that stays the same for the same problem. Administrators get one notification per key. */
             key: string;
-            /** @description What it is. */
+            /** @description A description of the problem. */
             message: string;
-            /** @description What to do. */
+            /** @description The recommended action. */
             remedy: string;
-            /** @description A few words for a subject. */
+            /** @description A short title, suitable as a subject line. */
             title: string;
         };
-        /** @description Which items: those of which all that is given is true. One of `items`, `folder`, `since` and `all` is needed. */
+        /**
+         * @description Selects the items that match all given criteria. At least one of `items`, `folder`, `since` and
+         *     `all` is required.
+         */
         BinChoice: {
-            /** @description Everything. */
+            /** @description Selects all items. */
             all?: boolean;
-            /** @description From the folder with this name or title, and from deleted ones below it. */
+            /** @description Selects items from the folder with this name or title, and from its deleted subfolders. */
             folder?: string | null;
-            /** @description These ids, up to 1000. What is in the bin no more is passed over. */
+            /** @description Up to 1000 item IDs. Items that are not recoverable any more are skipped. */
             items?: string[] | null;
             /**
              * Format: int64
-             * @description Deleted then or later.
+             * @description Selects items deleted at or after this time.
              */
             since?: number | null;
             /**
-             * @description For a recovery: not where they were. Messages go into the folder of this name, which is made if need be; events and contacts
-             *     into the calendar or address book with this title, if there is one.
+             * @description An alternative destination for a recovery. Messages go to the folder with this name, which
+             *     is created if necessary. Events and contacts go to the calendar or address book with this
+             *     title, if it exists.
              */
             to?: string | null;
         };
-        /** @description The folders that a bin has something of, by name. */
+        /** @description The folders that have recoverable items, sorted by name. */
         BinFolderList: {
             /**
              * Format: int32
-             * @description For how many days things are kept; 0: not at all.
+             * @description The retention period in days; 0 if deleted items are not kept.
              */
             days: number;
             /** @description The folders. */
             items: components["schemas"]["BinFolderView"][];
         };
-        /** @description What a bin has of one folder. */
+        /** @description The recoverable items of one folder. */
         BinFolderView: {
             /**
              * Format: int64
-             * @description Their size.
+             * @description The total size of the items.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description When the last one was deleted.
+             * @description When the latest item was deleted.
              */
             deleted: number;
             /** @description The folder. */
             folder: components["schemas"]["BinOrigin"];
             /**
              * Format: int64
-             * @description How many items.
+             * @description The number of items.
              */
             items: number;
         };
-        /** @description Something that was deleted. */
+        /** @description A recoverable item. */
         BinItem: {
             /**
              * Format: int64
-             * @description When it was deleted.
+             * @description When the item was deleted.
              */
             deleted: number;
-            /** @description By whom: an address, or what the server did by itself. */
+            /** @description The actor who deleted the item: an address, or the name of an automatic task. */
             deleted_by: string;
-            /** @description Where it was. */
+            /** @description The folder from which the item was deleted. */
             folder: components["schemas"]["BinOrigin"];
-            /** @description For `items` in a recovery. */
+            /** @description The value to pass in `items` in a recovery. */
             id: string;
-            /** @description Of a message. */
+            /** @description The Message-ID, for a message. */
             message_id: string;
             /**
              * Format: int64
-             * @description When a message came, or an object was stored last.
+             * @description When the message was received, or the object was last stored.
              */
             received: number;
-            /** @description There is something newer in its place. */
+            /** @description Whether a newer version has replaced the item. */
             replaced: boolean;
-            /** @description Of a message. */
+            /** @description The sender, for a message. */
             sender: string;
             /**
              * Format: int32
-             * @description In bytes.
+             * @description The size in bytes.
              */
             size: number;
             /** @description Subject of a message, title of an event, name of a contact. */
             subject: string;
             /**
              * Format: int64
-             * @description When its time is over.
+             * @description When the item expires.
              */
             until: number;
         };
-        /** @description A page of a bin, what was deleted last first. */
+        /** @description A page of recoverable items, most recently deleted first. */
         BinItemList: {
             /**
              * Format: int32
-             * @description For how many days things are kept; 0: not at all.
+             * @description The retention period in days; 0 if deleted items are not kept.
              */
             days: number;
-            /** @description A search may give few or none and still go on. */
+            /** @description The items. A search can return a short or empty page and still have more results. */
             items: components["schemas"]["BinItem"][];
-            /** @description There may be more: ask with this as `after`. */
+            /** @description The value to pass as `after` if there may be more items. */
             next?: string | null;
         };
         /**
-         * @description What a folder has.
+         * @description The kind of items in a folder.
          * @enum {string}
          */
         BinKind: "mail" | "calendar" | "tasks" | "notes" | "contacts";
-        /** @description The folder that something was deleted from. */
+        /** @description The folder from which an item was deleted. */
         BinOrigin: {
-            /** @description It was deleted itself, and is made anew when something comes back. */
+            /** @description Whether the folder itself was deleted. It is recreated when an item is recovered. */
             gone: boolean;
-            /** @description What it has. */
+            /** @description The kind of items in the folder. */
             kind: components["schemas"]["BinKind"];
-            /** @description For `folder` in a search or a recovery. */
+            /** @description The value to pass as `folder` in a search or a recovery. */
             name: string;
-            /** @description What people call it. */
+            /** @description The display name. */
             title: string;
         };
-        /** @description What has left a bin. */
+        /** @description The result of recovering or erasing items. */
         BinOutcome: {
-            /** @description The folders that they are in now, up to 20. */
+            /** @description Up to 20 of the folders that now contain the items. */
             folders: string[];
             /**
              * Format: int64
-             * @description Events or contacts that stay in the bin: their folder has another version by now. They can go `to` another one.
+             * @description The number of events or contacts that were not recovered because their folder has another
+             *     version. Use `to` to recover them into a different folder.
              */
             in_the_way: number;
             /**
              * Format: int64
-             * @description How many items.
+             * @description The number of items recovered or erased.
              */
             items: number;
-            /** @description There are too many for one request: send the same again. */
+            /** @description Whether items remain. If so, repeat the request. */
             more: boolean;
         };
-        /** @description A room or a thing that the caller may book. */
+        /** @description A room or a piece of equipment that the caller may book. */
         BookableView: {
-            /** @description Whether the caller looks after it: then they do in any case. */
+            /** @description Whether the caller manages the resource. If so, its calendar is always shown. */
             managed: boolean;
-            /** @description Which. */
+            /** @description The resource. */
             room: components["schemas"]["ColleagueView"];
-            /** @description Whether the caller's programs show its calendar. */
+            /** @description Whether the caller's clients show the resource's calendar. */
             subscribed: boolean;
         };
-        /** @description What became of a file. */
+        /** @description The result of an import. */
         CalendarImport: {
-            /** @description Those that were there, and are newer in the file. */
+            /** @description The number of existing entries that were replaced by a newer version. */
             changed: number;
-            /** @description Those that there was no time for: import the file again, and it goes on from there. */
+            /** @description The number of entries that remained when time ran out. Import the file again to continue. */
             left: number;
-            /** @description Events, tasks, notes or contacts that were not there. */
+            /** @description The number of events, tasks, notes or contacts that were added. */
             new: number;
-            /** @description Why not, for the first 20 of them. */
+            /** @description The reasons for the first 20 rejections. */
             reasons: components["schemas"]["NotImported"][];
-            /** @description Those that were not taken. */
+            /** @description The number of entries that were rejected. */
             refused: number;
-            /** @description Those that were there and stayed as they are. */
+            /** @description The number of existing entries that were left unchanged. */
             same: number;
         };
         /** @description A new calendar or address book. */
         CalendarInput: {
-            /** @description What it is for. */
+            /** @description The kind of collection. */
             kind: components["schemas"]["CalendarKind"];
-            /** @description What people call it. */
+            /** @description The display name. */
             name: string;
         };
         /**
-         * @description What is in it.
+         * @description The kind of objects in a collection.
          * @enum {string}
          */
         CalendarKind: "calendar" | "tasks" | "notes" | "contacts";
-        /** @description All calendars and address books that somebody sees. */
+        /** @description All calendars and address books that are visible to a user. */
         CalendarList: {
-            /** @description The own ones. */
+            /** @description The user's own collections. */
             items: components["schemas"]["CalendarView"][];
-            /** @description Those of others. */
+            /** @description The collections shared with the user. */
             others: components["schemas"]["OthersCalendarView"][];
-            /** @description People who share something that cannot be shown at the moment. */
+            /** @description The owners whose shared collections cannot be listed at the moment. */
             silent: components["schemas"]["ColleagueView"][];
         };
-        /** @description Another name. */
+        /** @description A new name for a collection. */
         CalendarName: {
-            /** @description What people call it. */
+            /** @description The display name. */
             name: string;
         };
-        /** @description A calendar, a list of tasks, a notebook or an address book. */
+        /** @description A calendar, task list, notebook or address book. */
         CalendarView: {
-            /** @description Where programs find it (CalDAV, CardDAV). */
+            /** @description The CalDAV or CardDAV URL. */
             address: string;
-            /** @description Its id. */
+            /** @description The collection ID. */
             id: string;
-            /** @description What is in it. */
+            /** @description The kind of objects in the collection. */
             kind: components["schemas"]["CalendarKind"];
-            /** @description What people call it. */
+            /** @description The display name. */
             name: string;
             /**
              * Format: int32
@@ -4802,234 +5061,237 @@ export interface components {
              */
             objects: number;
             publication?: components["schemas"]["PublicationView"] | null;
-            /** @description Who else sees it. */
+            /** @description The users and groups with whom the collection is shared. */
             shares: components["schemas"]["ShareView"][];
         };
         /** @description A certificate to register. */
         CertificateInput: {
-            /** @description In PEM. */
+            /** @description The certificate in PEM format. */
             certificate: string;
-            /** @description What to call it. */
+            /** @description A label for the certificate. */
             label?: string;
         };
-        /** @description A certificate that a user signs on with. */
+        /** @description A client certificate with which a user signs in. */
         CertificateView: {
             /**
              * Format: int64
-             * @description Until when it is good; missing where an older program registered it.
+             * @description When the certificate expires; null if an older version of the server registered it.
              */
             ends?: number | null;
-            /** @description SHA-256. */
+            /** @description The SHA-256 fingerprint. */
             fingerprint: string;
             /**
              * Format: uuid
-             * @description Its id here.
+             * @description The ID of the registration.
              */
             id: string;
-            /** @description What it is called. */
+            /** @description The label. */
             label: string;
             /**
              * Format: int64
-             * @description When it was registered, in milliseconds since the Unix epoch.
+             * @description When the certificate was registered, in milliseconds since the Unix epoch.
              */
             registered: number;
-            /** @description Its subject. */
+            /** @description The certificate's subject. */
             subject: string;
         };
-        /** @description Accounts to choose, or to choose no longer. */
+        /** @description Accounts to select or deselect. */
         ChooseInput: {
             /** @description Login name, address, name, key or distinguished name of each. */
             entries: string[];
-            /** @description Choose them no longer. */
+            /** @description Deselects the accounts. */
             remove?: boolean;
         };
-        /** @description A row of the table of classes. */
+        /** @description The mapping of one class of entries. */
         ClassView: {
-            /** @description The filter of the kind of directory; empty: none are mapped. */
+            /** @description The default filter for this kind of directory; empty if no entries are mapped. */
             default: string;
-            /** @description What is used. */
+            /** @description The filter in use. */
             filter: string;
-            /** @description Its name. */
+            /** @description The class name. */
             name: string;
         };
         /** @description A folder that would lose messages. */
         CleanOutLine: {
             /**
              * Format: int32
-             * @description The rule that holds for it.
+             * @description The retention period that applies to the folder, in days.
              */
             days: number;
-            /** @description Its full name. */
+            /** @description The full name of the folder. */
             folder: string;
             /**
              * Format: int64
-             * @description Messages that would go.
+             * @description The number of messages that would be deleted.
              */
             messages: number;
-            /** @description Whose. */
+            /** @description The owner of the folder. */
             user: string;
         };
-        /** @description What would be cleaned out now. */
+        /** @description The messages that a retention policy would delete now. */
         CleanOutPreview: {
-            /** @description The 20 folders that would lose most. */
+            /** @description The 20 folders that would lose the most messages. */
             folders: components["schemas"]["CleanOutLine"][];
             /**
              * Format: int64
-             * @description Messages that are as old, and stay because of a hold.
+             * @description The number of expired messages that are kept because of a hold.
              */
             held: number;
             /**
              * Format: int64
-             * @description Mailboxes that would lose something.
+             * @description The number of mailboxes that would lose messages.
              */
             mailboxes: number;
             /**
              * Format: int64
-             * @description Messages, in the mailboxes that were looked at.
+             * @description The number of messages that would be deleted from the scanned mailboxes.
              */
             messages: number;
             /**
              * Format: int64
-             * @description Mailboxes that were not looked at: their store does not answer, or there was no time.
+             * @description The number of mailboxes that were not scanned, because their store is unavailable or the
+             *     preview timed out.
              */
             not_seen: number;
         };
-        /** @description What a run has done. */
+        /** @description The result of a retention policy run. */
         CleanOutRun: {
             /**
-             * @description Whether somebody has asked for the next one, and it has not ended yet.
+             * @description Whether a run has been requested and has not finished yet.
              * @default false
              */
             asked: boolean;
             /**
              * Format: int64
-             * @description When it began, in milliseconds since the Unix epoch; 0 if there was none.
+             * @description When the run started, in milliseconds since the Unix epoch, or 0 if there has been no run.
              * @default 0
              */
             at: number;
             /**
              * Format: int64
-             * @description Mailboxes that it did not get through. The next run takes them again.
+             * @description The number of mailboxes that could not be processed. The next run retries them.
              * @default 0
              */
             failed: number;
             /**
              * Format: int64
-             * @description Empty folders that it removed.
+             * @description The number of empty folders removed.
              * @default 0
              */
             folders: number;
             /**
              * Format: int64
-             * @description Messages that it deleted.
+             * @description The number of messages deleted.
              * @default 0
              */
             messages: number;
         };
-        /** @description Certificates with which programs sign on. */
+        /** @description The trusted CAs and the registered client certificates. */
         ClientCertificates: {
-            /** @description Whether mail programs are asked for certificates (setting `auth.certificates.ask`). */
+            /** @description Whether mail clients are asked for a certificate (setting `auth.certificates.ask`). */
             asked: boolean;
-            /** @description Whose certificates are believed when they name a user. */
+            /** @description The CAs whose certificates are trusted to identify users. */
             authorities: components["schemas"]["TrustedAuthorityView"][];
-            /** @description Registered certificates of users, those that end first; at most 200. */
+            /** @description Up to 200 registered certificates, earliest expiry first. */
             registered: components["schemas"]["UserCertificate"][];
-            /** @description How many are registered. */
+            /** @description The total number of registered certificates. */
             total: number;
         };
-        /** @description How one node reaches another, measured by the first. */
+        /** @description The connectivity from one node to another, as measured by the first. */
         ClusterLink: {
             /**
              * Format: int64
-             * @description Who measured.
+             * @description The measuring node.
              */
             from: number;
-            /** @description Why it is not reachable. */
+            /** @description The reason why the node is unreachable. */
             problem: string;
-            /** @description Whether it answered. */
+            /** @description Whether the measured node responded. */
             reachable: boolean;
             /**
              * Format: int64
-             * @description Round trip in microseconds, median of the last measurements.
+             * @description The median round-trip time of the latest measurements, in microseconds.
              */
             round_trip_us?: number | null;
             /**
              * Format: int64
-             * @description Who was measured.
+             * @description The measured node.
              */
             to: number;
         };
         /** @description A node. */
         ClusterNode: {
-            /** @description Where other nodes reach it. */
+            /** @description The addresses at which other nodes reach this node. */
             addresses: string[];
             /**
              * Format: int64
-             * @description Days until its node certificate ends.
+             * @description The number of days until the node certificate expires.
              */
             certificate_days?: number | null;
             /**
              * Format: int64
-             * @description Its clock minus ours in milliseconds.
+             * @description The node's clock minus that of the responding node, in milliseconds.
              */
             clock_difference_ms?: number | null;
             /**
              * Format: int64
-             * @description Free bytes where its data is.
+             * @description The free bytes on the data disk.
              */
             disk_free?: number | null;
             /**
              * Format: int64
-             * @description Size of that disk in bytes.
+             * @description The size of the data disk in bytes.
              */
             disk_total?: number | null;
             /**
              * Format: int64
-             * @description Changes of the directory that it has still to get; while nobody leads, those that another node has and it has not.
+             * @description The number of directory changes that the node has yet to receive. Without a leader, this
+             *     counts the changes that another node has and this one lacks.
              */
             domain_lag?: number | null;
             /**
              * Format: int64
-             * @description When the last change of the directory was made that it has; told only while nobody leads.
+             * @description The time of the node's latest directory change. It is reported only while there is no
+             *     leader.
              */
             domain_last_change?: number | null;
-            /** @description Its host name. */
+            /** @description The node's host name. */
             host: string;
             /**
              * Format: int64
-             * @description Its number, never used again.
+             * @description The node ID, which is never reused.
              */
             id: number;
             /**
              * Format: int32
-             * @description Highest level of commands that it understands.
+             * @description The highest feature level that the node supports.
              */
             level: number;
-            /** @description What is wrong with it, in words; empty when all is well. */
+            /** @description A description of the node's problem; empty if it is healthy. */
             problem: string;
-            /** @description Whether it answers the node that was asked. */
+            /** @description Whether the responding node can reach this node. */
             reachable: boolean;
             /**
              * Format: int64
-             * @description Since when it has (not) answered.
+             * @description When the node last became reachable or unreachable.
              */
             since?: number | null;
-            /** @description Its site. */
+            /** @description The node's site. */
             site: string;
-            /** @description Its state. */
+            /** @description The node's state. */
             state: components["schemas"]["ClusterNodeState"];
-            /** @description Stores of which it has a replica. */
+            /** @description The stores of which the node has a replica. */
             stores_held: number[];
-            /** @description Stores that it leads. */
+            /** @description The stores that the node leads. */
             stores_led: number[];
             /**
              * Format: int64
-             * @description How long it has been running, in seconds.
+             * @description The uptime in seconds.
              */
             uptime?: number | null;
-            /** @description Version of its program. */
+            /** @description The server version. */
             version: string;
-            /** @description What would be lost or stop if it died for good at this moment, in words. */
+            /** @description A description of what would be lost or interrupted if the node failed permanently now. */
             what_if_lost: string;
         };
         /**
@@ -5037,15 +5299,15 @@ export interface components {
          * @enum {string}
          */
         ClusterNodeState: "active" | "draining" | "removed";
-        /** @description Something that changes the cluster. All can be tried with a dry run first. */
+        /** @description A command that changes the cluster. Every command supports a dry run. */
         ClusterOrder: {
-            /** @description It is dead: go on although something may be lost. The plan says what. */
+            /** @description Removes a dead node even if data may be lost. The plan lists what is at risk. */
             force?: boolean;
             /** @enum {string} */
             kind: "remove";
             /**
              * Format: int64
-             * @description Which.
+             * @description The node ID.
              */
             node: number;
         } | {
@@ -5064,13 +5326,13 @@ export interface components {
             kind: "set_site";
             /**
              * Format: int64
-             * @description Which.
+             * @description The node ID.
              */
             node: number;
             /** @description The site. */
             site: string;
         } | {
-            /** @description Whether to end it. */
+            /** @description Whether to complete the rotation. */
             finish?: boolean;
             /** @enum {string} */
             kind: "rotate_authority";
@@ -5090,12 +5352,15 @@ export interface components {
         } | {
             /** @enum {string} */
             kind: "recover";
-            /** @description The lost nodes. None: only stores go on whose other copies are removed already. */
+            /**
+             * @description The lost nodes. If the list is empty, only the stores whose other replicas have already
+             *     been removed are recovered.
+             */
             lost: number[];
         } | {
             /**
              * Format: uuid
-             * @description Whose.
+             * @description The ID of the mailbox's account.
              */
             account: string;
             /** @enum {string} */
@@ -5108,7 +5373,7 @@ export interface components {
         } | {
             /**
              * Format: uuid
-             * @description Which.
+             * @description The move ID.
              */
             id: string;
             /** @enum {string} */
@@ -5118,7 +5383,7 @@ export interface components {
             kind: "drain";
             /**
              * Format: int64
-             * @description Which.
+             * @description The node ID.
              */
             node: number;
         } | {
@@ -5126,7 +5391,7 @@ export interface components {
             kind: "activate";
             /**
              * Format: int64
-             * @description Which.
+             * @description The node ID.
              */
             node: number;
         } | {
@@ -5134,7 +5399,7 @@ export interface components {
             kind: "set_replicas";
             /**
              * Format: int32
-             * @description How many.
+             * @description The number of replicas.
              */
             replicas: number;
             /**
@@ -5156,85 +5421,92 @@ export interface components {
              */
             store: number;
         };
-        /** @description What came of an order. */
+        /** @description The result of a cluster command. */
         ClusterOutcome: components["schemas"]["ClusterPlan"] & {
-            /** @description Whether it was done or begun; not after a dry run or a refusal. */
+            /** @description Whether the command was completed or started. It is false after a dry run or a rejection. */
             done: boolean;
             invite?: components["schemas"]["NewInvite"] | null;
         };
-        /** @description What an order means. */
+        /** @description The plan for a cluster command. */
         ClusterPlan: {
-            /** @description Why it is not done; empty when it can be. */
+            /** @description The reasons why the command is rejected; empty if it can be carried out. */
             refuses: string[];
-            /** @description What is done, in order, one sentence each. */
+            /** @description The steps in order, one sentence each. */
             steps: string[];
-            /** @description What the administrator should know before: what may be lost, what stops for how long. */
+            /** @description Warnings about what may be lost, and what will be interrupted for how long. */
             warnings: string[];
         };
         /** @description A replica of a store. */
         ClusterReplica: {
-            /** @description Whether it has everything: entries and bodies. */
+            /** @description Whether the replica has all log entries and message bodies. */
             complete: boolean;
             /**
              * Format: int64
-             * @description Entries that it has still to get; while nobody leads, those that another replica has and it has not.
+             * @description The number of log entries that the replica has yet to receive. Without a leader, this counts
+             *     the entries that another replica has and this one lacks.
              */
             lag?: number | null;
             /**
              * Format: int64
-             * @description When the last change was made that it has; told only while nobody leads.
+             * @description The time of the replica's latest change. It is reported only while there is no leader.
              */
             last_change?: number | null;
             /**
              * Format: int64
-             * @description Bodies that it has still to get.
+             * @description The number of message bodies that the replica has yet to receive.
              */
             missing_bodies?: number | null;
             /**
              * Format: int64
-             * @description Where.
+             * @description The node that holds the replica.
              */
             node: number;
             /**
              * Format: double
-             * @description How far its seeding is, in percent; missing when it is not being seeded.
+             * @description The seeding progress in percent; null if the replica is not being seeded.
              */
             progress?: number | null;
-            /** @description Whether it answers the leader. */
+            /** @description Whether the replica responds to the leader. */
             reachable: boolean;
-            /** @description Whether it votes. */
+            /** @description Whether the replica is a voter. */
             voter: boolean;
         };
-        /** @description The state of the cluster. What no node could tell is missing. Times are milliseconds since the Unix epoch. */
+        /**
+         * @description The status of the cluster. Values that no node could report are null. Times are in milliseconds
+         *     since the Unix epoch.
+         */
         ClusterStatus: {
-            /** @description Who certifies nodes. */
+            /** @description The CA that issues node certificates. */
             authority: components["schemas"]["AuthorityView"];
             /** @description The group that replicates the directory and all settings. */
             domain_group: components["schemas"]["DomainGroupView"];
-            /** @description How each node reaches each other one. */
+            /** @description The connectivity between each pair of nodes. */
             matrix: components["schemas"]["ClusterLink"][];
-            /** @description Moves of mailboxes that run or wait. */
+            /** @description The running and waiting mailbox moves. */
             moves: components["schemas"]["MoveView"][];
             /** @description Name of the cluster: its primary domain. */
             name: string;
-            /** @description All nodes, removed ones too. */
+            /** @description All nodes, including removed ones. */
             nodes: components["schemas"]["ClusterNode"][];
-            /** @description What the cluster is about to do by itself. */
+            /** @description The actions that the cluster is about to take automatically. */
             planned: components["schemas"]["PlannedAction"][];
-            /** @description Why not, as the rest of a sentence; empty when they can. */
+            /** @description The reason why settings are read-only, as a sentence fragment; empty if they are writable. */
             read_only_reason: string;
-            /** @description What an order to go on without lost nodes waits for on the node that answers; empty when there is none. */
+            /**
+             * @description What a recovery from lost nodes is waiting for on the responding node; empty if no recovery
+             *     is in progress.
+             */
             recovery: string;
-            /** @description Whether settings can be changed here at this moment. */
+            /** @description Whether settings can currently be changed on this node. */
             settings_writable: boolean;
             /** @description All stores. */
             stores: components["schemas"]["ClusterStore"][];
             /**
              * Format: int64
-             * @description The node that answers.
+             * @description The ID of the responding node.
              */
             this_node: number;
-            /** @description What needs attention, the gravest first, one sentence each. */
+            /** @description The problems that need attention, most severe first, one sentence each. */
             warnings: string[];
         };
         /** @description A store. */
@@ -5246,32 +5518,32 @@ export interface components {
             bytes: number;
             /**
              * Format: int64
-             * @description The node that should lead it.
+             * @description The preferred leader.
              */
             home: number;
             /**
              * Format: int64
-             * @description Its number.
+             * @description The store ID.
              */
             id: number;
             /**
              * Format: int64
-             * @description The node that leads it; missing while there is none.
+             * @description The leader; null while there is none.
              */
             leader?: number | null;
             /**
              * Format: int64
-             * @description Mailboxes in it.
+             * @description The number of mailboxes.
              */
             mailboxes: number;
             membership_change?: components["schemas"]["MembershipChange"] | null;
-            /** @description Whether a majority of its voters answers: mail is taken and changes are possible. */
+            /** @description Whether a quorum of the voters is responding, so that the store accepts mail and changes. */
             quorum: boolean;
-            /** @description Its replicas. */
+            /** @description The replicas. */
             replicas: components["schemas"]["ClusterReplica"][];
             /**
              * Format: int32
-             * @description How many replicas it should have.
+             * @description The desired number of replicas.
              */
             wanted: number;
         };
@@ -5280,72 +5552,76 @@ export interface components {
             /** @description The code. */
             code: string;
         };
-        /** @description A user, a group or a room; for a share also all users of a domain, or of all domains. */
+        /** @description A user, group or room. In a share, it can also be all users of one domain or of all domains. */
         ColleagueView: {
             /**
              * Format: uuid
-             * @description The account or the domain; noughts for all domains.
+             * @description The ID of the account or domain; the nil UUID for all domains.
              */
             id: string;
-            /** @description Its address; its name if it has none; `@domain`; `anyone`. */
+            /** @description The address, the name if there is no address, `@domain` or `anyone`. */
             mail: string;
-            /** @description How it is shown. */
+            /** @description The display name. */
             name: string;
         };
-        /** @description Commands for an administrator of the domain, where this cluster may not make its account itself. */
+        /** @description Commands for a domain administrator, for use when this cluster may not create its own account. */
         CommandsView: {
-            /** @description One a line. */
+            /** @description The commands, one per line. */
             lines: string[];
-            /** @description Where they are run. */
+            /** @description Where to run the commands. */
             title: string;
         };
-        /** @description What must hold of a message. */
+        /** @description A condition that a message must meet. */
         Condition: {
             /**
-             * @description `from`, `to` (with Cc), `subject`, another field of the header, `body`, `size`; for administrators also `sender` and `recipient` of the
-             *     envelope, `client` (addresses, networks and groups of them), `attachment` (`program`, `macros`, `encrypted`, `unchecked` or `page`) and
-             *     `group` (the address of a group or user of yours).
+             * @description The field to test: `from`, `to` (including Cc), `subject`, any other header field, `body` or
+             *     `size`. Administrator rules can also test `sender` and `recipient` (from the envelope),
+             *     `client` (IP addresses, networks and network groups), `attachment` (`program`, `macros`,
+             *     `encrypted`, `unchecked` or `page`) and `group` (the address of a local group or user).
              * @default
              */
             field: string;
             /**
-             * @description How it is compared.
+             * @description How the field is compared.
              * @default contains
              */
             how: components["schemas"]["How"];
             /**
-             * @description With what.
+             * @description The value with which the field is compared.
              * @default
              */
             text: string;
         };
-        /** @description A contact to make or to change. */
+        /** @description A contact to create or update. */
         ContactInput: components["schemas"]["AccountInput"] & {
-            /** @description Person. */
+            /** @description Personal details. */
             person?: components["schemas"]["PersonView"];
         };
         /** @description A page of contacts. */
         ContactPage: {
-            /** @description The page. */
+            /** @description The contacts on this page. */
             items: components["schemas"]["ContactView"][];
-            /** @description How many there are in all. */
+            /** @description The total number of contacts. */
             total: number;
         };
         /** @description A contact. */
         ContactView: components["schemas"]["AccountView"] & {
-            /** @description Person. */
+            /** @description Personal details. */
             person: components["schemas"]["PersonView"];
         };
-        /** @description What came of saying that a message was judged wrongly. */
+        /** @description The result of reporting a misclassified message. */
         Correction: {
-            /** @description The proven address of its author, for the lists of those who are always wanted; empty: there is none, or a list would not have helped. */
+            /**
+             * @description The authenticated author address, which can be added to an allow list. It is empty if there
+             *     is none or an allow list would not have helped.
+             */
             author: string;
-            /** @description Domains of its recipients, whose lists these are. */
+            /** @description The recipients' domains, whose allow lists apply. */
             domains: string[];
-            /** @description Why nothing was learnt; empty: it was. */
+            /** @description The reason why the filter was not trained; empty on success. */
             problem: string;
         };
-        /** @description How many there are. */
+        /** @description The numbers of accounts, domains, sources and queued messages. */
         Counts: {
             /** @description Aliases. */
             aliases: number;
@@ -5362,22 +5638,22 @@ export interface components {
             /** @description Users. */
             users: number;
         };
-        /** @description Ways to sign on besides the password. */
+        /** @description A user's credentials other than the account password. */
         CredentialsView: {
-            /** @description Application passwords, newest first. */
+            /** @description The app passwords, newest first. */
             app_passwords: components["schemas"]["AppPasswordView"][];
-            /** @description Recovery codes that are left. */
+            /** @description The number of unused recovery codes. */
             recovery_codes: number;
-            /** @description Whether a second factor is asked for on the pages. */
+            /** @description Whether the web UI requires a second factor. */
             totp: boolean;
         };
-        /** @description An address of ours that nobody has. */
+        /** @description A local address that belongs to no account. */
         DeadTarget: {
             /** @description The address. */
             address: string;
             /**
              * Format: uuid
-             * @description The kept mailbox of the user who had it.
+             * @description The retained mailbox of the user who had the address.
              */
             kept_mailbox?: string | null;
             /**
@@ -5385,61 +5661,61 @@ export interface components {
              * @description When that user was removed, in milliseconds since the Unix epoch.
              */
             removed?: number | null;
-            /** @description What is known of it, in words. */
+            /** @description An explanation of why the address does not exist. */
             why: string;
         };
         /**
-         * @description What a rule does.
+         * @description The action of a mail rule.
          * @enum {string}
          */
         Decision: "take" | "junk" | "refuse" | "rate";
-        /** @description How many users to make. */
+        /** @description The demo users to create. */
         DemoInput: {
             /**
              * Format: int32
-             * @description Contacts in the address book of each, up to 20,000; 5 if missing.
+             * @description The number of contacts per user, up to 20,000. The default is 5.
              */
             contacts?: number | null;
             /**
              * Format: int32
-             * @description How many, up to 100,000.
+             * @description The number of users, up to 100,000.
              */
             count: number;
             /**
              * Format: uuid
-             * @description In which domain; the primary one if missing.
+             * @description The domain. The default is the primary domain.
              */
             domain?: string | null;
             /**
              * Format: int32
-             * @description Events in the calendar of each, up to 20,000; 5 if missing.
+             * @description The number of events per user, up to 20,000. The default is 5.
              */
             events?: number | null;
         };
-        /** @description One line of the answer. */
+        /** @description One progress line of the response. */
         DemoProgress: {
             /**
              * Format: int32
-             * @description Users made so far.
+             * @description The number of users created so far.
              */
             done: number;
             /** @description Whether this is the last line. */
             finished: boolean;
-            /** @description The password of all of them, chosen at random; only in the last line. */
+            /** @description The random password that all the users share. It appears only in the last line. */
             password?: string | null;
             problem?: components["schemas"]["Problem"] | null;
             /**
              * Format: int32
-             * @description Users to make.
+             * @description The total number of users to create.
              */
             total: number;
         };
-        /** @description Who is to act in somebody's name. */
+        /** @description A delegate to add. */
         DeputyInput: {
             /** @description Address, name or id of a user or a group. */
             who: string;
         };
-        /** @description What was found of a directory, without signing on. */
+        /** @description The result of probing a directory without signing in. */
         DirectoryLook: {
             certificate?: components["schemas"]["ShownCertificate"] | null;
             /**
@@ -5447,37 +5723,46 @@ export interface components {
              * @description This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
              */
             clock_difference?: number | null;
-            /** @description The one that was looked at. */
+            /** @description The controller that was probed. */
             controller: string;
             /** @description Controllers, in the order in which they are tried. */
             controllers: string[];
-            /** @description Why it is not. */
+            /** @description The reason why the certificate is not trusted. */
             distrust: string;
-            /** @description Whether the controller's certificate is trusted. If not, nothing is sent to it. */
+            /** @description Whether the controller's certificate is trusted. If not, nothing is sent to the controller. */
             trusted: boolean;
-            /** @description What the domain trusts, a line each: people of these domains come with sources of their own. Empty while the domain is no source here. */
+            /**
+             * @description The domain's trust relationships, one per line. Each trusted domain needs a source of its
+             *     own. The list is empty until the domain is configured as a source.
+             */
             trusts: string[];
         };
-        /** @description Where a directory is. */
+        /** @description The connection settings of a directory. */
         DirectoryPlace: {
-            /** @description Certificates to trust (PEM): those of authorities, or exactly those that controllers show; empty: the system's authorities. */
+            /**
+             * @description The certificates to trust (PEM): CA certificates, or exactly those that the controllers
+             *     present. If empty, the system's CAs are used.
+             */
             ca?: string;
-            /** @description Controllers as `host` or `host:port`; empty: found by SRV records. */
+            /**
+             * @description The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+             *     through SRV records.
+             */
             controllers?: string[];
             /** @description DNS name of the domain, such as `ad.example.test`. */
             domain: string;
-            /** @description Protection. */
+            /** @description The TLS mode. */
             tls?: components["schemas"]["TlsName"];
         };
         /** @description The users of a directory. */
         DirectoryTable: {
-            /** @description Users who are disabled in the directory; they are left out. */
+            /** @description The number of users who are disabled in the directory and were omitted. */
             disabled: number;
-            /** @description What stands out, one sentence each. */
+            /** @description Warnings, one sentence each. */
             notes: string[];
-            /** @description CSV, each with a first line that names the columns; for `POST /users/import`. */
+            /** @description CSV tables, each with a header line, for `POST /users/import`. */
             tables: string[];
-            /** @description Users in them. */
+            /** @description The number of users in the tables. */
             users: number;
         };
         /**
@@ -5486,62 +5771,62 @@ export interface components {
          * @enum {string}
          */
         DkimSignatures: "both" | "rsa" | "none";
-        /** @description A DNS record that a domain needs, and what there is. */
+        /** @description A DNS record that a domain needs, and its current value. */
         DnsRecordView: {
-            /** @description What there is. */
+            /** @description The values found in DNS. */
             found: string[];
-            /** @description Its type, such as `TXT`. */
+            /** @description The record type, such as `TXT`. */
             kind: string;
-            /** @description Its whole name. */
+            /** @description The fully qualified name. */
             name: string;
-            /** @description Mail does not work without it, or others do not believe yours. */
+            /** @description Whether the record is required for mail to work or to be trusted by other servers. */
             needed: boolean;
             /** @description `right`, `missing`, `wrong`, or `unknown` where no name server answers. */
             state: string;
-            /** @description What it is for, or what is wrong with it. */
+            /** @description The purpose of the record, or what is wrong with it. */
             text: string;
-            /** @description What it should be; empty: whoever has the address knows it. */
+            /** @description The expected value; empty if only the owner of the address knows it. */
             value: string;
         };
-        /** @description The records that a domain needs. */
+        /** @description The DNS records that a domain needs. */
         DnsRecords: {
-            /** @description All of them, with what there is now. */
+            /** @description The records, each with its current value in DNS. */
             items: components["schemas"]["DnsRecordView"][];
         };
-        /** @description The group of the directory. */
+        /** @description The Raft group that replicates the directory. */
         DomainGroupView: {
             /**
              * Format: int64
-             * @description The node that leads it; missing while there is none.
+             * @description The leader; null while there is none.
              */
             leader?: number | null;
-            /** @description Nodes that have it without a vote. */
+            /** @description The nodes that have a non-voting replica. */
             learners: number[];
             /**
              * Format: int32
-             * @description Level of commands that all nodes understand.
+             * @description The feature level that all nodes support.
              */
             level: number;
             membership_change?: components["schemas"]["MembershipChange"] | null;
-            /** @description Whether a majority of the voters answers. */
+            /** @description Whether a quorum of the voters is responding. */
             quorum: boolean;
-            /** @description Nodes that vote. */
+            /** @description The voting nodes. */
             voters: number[];
         };
-        /** @description A domain to make or to change. */
+        /** @description A domain to create or update. */
         DomainInput: {
             /** @description Other names for the same domain. */
             aliases?: string[];
             /** @description Description for administrators. */
             description?: string;
-            /** @description Its name. A changed name is a rename: the old one stays as an alias. */
+            /** @description The domain name. Changing it renames the domain and keeps the old name as an alias. */
             name: string;
-            /** @description Whether it becomes the primary domain. */
+            /** @description Whether the domain becomes the primary domain. */
             primary?: boolean;
         };
         /** @description A mail domain. */
         DomainView: {
-            /** @description Accounts in it. */
+            /** @description The number of accounts in the domain. */
             accounts: number;
             /** @description Other names for the same domain. */
             aliases: string[];
@@ -5549,187 +5834,199 @@ export interface components {
             description: string;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The domain ID.
              */
             id: string;
-            /** @description Its name. */
+            /** @description The domain name. */
             name: string;
-            /** @description Whether names without a domain belong here. Exactly one domain is primary. */
+            /** @description Whether names without a domain belong to this domain. Exactly one domain is primary. */
             primary: boolean;
         };
-        /** @description An entry to try a mapping on. */
+        /** @description An entry on which to preview a mapping. */
         EntryInput: {
             /** @description Login name, address, name, key or distinguished name. */
             entry: string;
             mapping?: components["schemas"]["MappingInput"] | null;
         };
-        /** @description Failed sign-ons of all nodes. */
+        /** @description The failed sign-ins of all nodes. */
         FailureList: {
-            /** @description Newest first. */
+            /** @description The failures, newest first. */
             items: components["schemas"]["FailureView"][];
-            /** @description Host names of nodes that did not say what failed there: they cannot be reached, or run an older program. */
+            /**
+             * @description The host names of nodes that did not report their failures, because they are unreachable or
+             *     run an older version.
+             */
             silent: string[];
         };
-        /** @description A failed sign-on, as nodes tell it to each other and to administrators. */
+        /** @description A failed sign-in, as reported between nodes and to administrators. */
         FailureView: {
-            /** @description From where. */
+            /** @description The client's IP address. */
             address: string;
             /**
              * Format: int64
-             * @description When, in milliseconds since the Unix epoch.
+             * @description The time of the failure, in milliseconds since the Unix epoch.
              */
             at: number;
-            /** @description Causes as the guide lists them, such as `wrong-password`. */
+            /** @description The cause codes as listed in the guide, such as `wrong-password`. */
             codes: string[];
-            /** @description What was found out, one sentence each. */
+            /** @description The diagnostic findings, one sentence each. */
             findings: string[];
-            /** @description Mechanism. */
+            /** @description The authentication mechanism. */
             mechanism: string;
             /** @description Name or principal that was tried. */
             name: string;
-            /** @description Host name of the node where it failed. */
+            /** @description The host name of the node on which the sign-in failed. */
             node: string;
-            /** @description Why it failed. */
+            /** @description The reason for the failure. */
             reason: string;
-            /** @description What to do, one sentence each. */
+            /** @description The suggested remedies, one sentence each. */
             remedies: string[];
-            /** @description Which service. */
+            /** @description The service. */
             service: string;
         };
-        /** @description Where an update can be had. */
+        /** @description The location of an update. */
         FetchInput: {
-            /** @description URL on a web server. What comes is signed, so `http` will do. */
+            /** @description The URL of the update. Updates are signed, so `http` is sufficient. */
             url: string;
         };
-        /** @description A row of the table of fields. */
+        /** @description The mapping of one field. */
         FieldView: {
-            /** @description What is used. */
+            /** @description The attributes in use. */
             attributes: string[];
-            /** @description What the kind of directory has for it. */
+            /** @description The default attributes for this kind of directory. */
             defaults: string[];
-            /** @description What it is. */
+            /** @description A description of the field. */
             description: string;
-            /** @description Its name. */
+            /** @description The field name. */
             name: string;
         };
-        /** @description One check of what sign-on rests on. */
+        /** @description The result of one check of the authentication set-up. */
         FindingView: {
-            /** @description What was looked at. */
+            /** @description The name of the check. */
             check: string;
-            /** @description What was found. */
+            /** @description The finding. */
             detail: string;
-            /** @description Of which directory; empty for the node itself. */
+            /** @description The directory that was checked; empty for the node itself. */
             directory: string;
-            /** @description What to do; empty where all is well. */
+            /** @description The suggested remedy; empty if the check passed. */
             remedy: string;
             /** @description `ok`, `warning` or `failed`. */
             verdict: string;
         };
-        /** @description Somebody who has files at a place. */
+        /** @description An owner of files at a migration source. */
         FoundOwner: {
-            /** @description The name there. */
+            /** @description The name at the source. */
             login: string;
-            /** @description Their folders and files. */
+            /** @description The owner's directories and files. */
             paths: string[];
-            /** @description The user here who has this name or address. */
+            /** @description The local user with this name or address. */
             user?: string | null;
         };
-        /** @description Who has files at the places of a move. */
+        /** @description The owners of files at the sources of a migration. */
         FoundOwners: {
-            /** @description By name. */
+            /** @description The owners, sorted by name. */
             items: components["schemas"]["FoundOwner"][];
-            /** @description What could not be looked at. */
+            /** @description The locations that could not be read. */
             problems: string[];
         };
         /** @description A group with its members. */
         GroupDetail: components["schemas"]["GroupView"] & {
-            /** @description Direct members, as far as the caller sees them. */
+            /** @description The direct members that are visible to the caller. */
             members: components["schemas"]["Member"][];
         };
-        /** @description A group to make or to change. */
+        /** @description A group to create or update. */
         GroupInput: components["schemas"]["AccountInput"] & {
             /** @description Direct members: users, groups, contacts. */
             members?: string[];
-            /** @description Whether members may send mail with the addresses of the group; missing leaves it as it is, at first no. */
+            /**
+             * @description Whether members may send mail from the group's addresses. If omitted, the value is
+             *     unchanged; a new group starts with false.
+             */
             members_may_send_as?: boolean | null;
-            /** @description Whether members send and receive mail inside their own domain only. */
+            /** @description Whether members can exchange mail only within their own domain. */
             own_domain_only?: boolean;
-            /** @description Rights that members get. */
+            /** @description The rights that members receive. */
             rights?: components["schemas"]["RightsName"];
             senders?: components["schemas"]["Senders"] | null;
         };
         /** @description A page of groups. */
         GroupPage: {
-            /** @description The page. */
+            /** @description The groups on this page. */
             items: components["schemas"]["GroupView"][];
-            /** @description How many there are in all. */
+            /** @description The total number of groups. */
             total: number;
         };
         /** @description A group. */
         GroupView: components["schemas"]["AccountView"] & {
             /** @description Number of direct members. */
             member_count: number;
-            /** @description Whether members may send mail with the addresses of the group. */
+            /** @description Whether members may send mail from the group's addresses. */
             members_may_send_as: boolean;
-            /** @description Whether members send and receive mail inside their own domain only. */
+            /** @description Whether members can exchange mail only within their own domain. */
             own_domain_only: boolean;
-            /** @description Rights that members get. */
+            /** @description The rights that members receive. */
             rights: components["schemas"]["RightsName"];
-            /** @description Who may write to the addresses of the group. */
+            /** @description The senders who may send mail to the group. */
             senders: components["schemas"]["Senders"];
-            /** @description Whether that was decided here. If not, it is what the directory says that the group comes from, or everybody. */
+            /**
+             * @description Whether `senders` was set locally. Otherwise it comes from the group's external directory,
+             *     or allows anyone.
+             */
             senders_decided_here: boolean;
         };
         /** @description A hold to be placed. */
         HoldInput: {
-            /** @description An address here or outside, or `*` for everybody. That of a user or a kept mailbox holds all of the person's mail. */
+            /**
+             * @description A local or external address, or `*` for all mail. The address of a user or a retained
+             *     mailbox covers all of that person's mail.
+             */
             address: string;
             /**
              * Format: int64
-             * @description Mail before this time.
+             * @description The end of the period covered (exclusive).
              */
             before?: number | null;
-            /** @description Why. */
+            /** @description The reason for the hold. */
             reason: string;
             /**
              * Format: int64
-             * @description Mail from this time on, in milliseconds since the Unix epoch.
+             * @description The start of the period covered, in milliseconds since the Unix epoch.
              */
             since?: number | null;
         };
-        /** @description Mail that must not be erased. */
+        /** @description A hold, which protects mail from being erased. */
         HoldView: {
-            /** @description Whose mail; none: everybody's. */
+            /** @description The address whose mail is held; null for all mail. */
             address?: string | null;
             /**
              * Format: int64
-             * @description When.
+             * @description When the hold was placed.
              */
             at: number;
             /**
              * Format: int64
-             * @description Mail before this time.
+             * @description The end of the period covered (exclusive).
              */
             before?: number | null;
-            /** @description Who has placed it. */
+            /** @description The administrator who placed the hold. */
             by: string;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The hold ID.
              */
             id: string;
-            /** @description Whether a mailbox is held too. */
+            /** @description Whether the hold also covers a mailbox. */
             mailbox: boolean;
-            /** @description Why. */
+            /** @description The reason for the hold. */
             reason: string;
             /**
              * Format: int64
-             * @description Mail from this time on, in milliseconds since the Unix epoch.
+             * @description The start of the period covered, in milliseconds since the Unix epoch.
              */
             since?: number | null;
         };
         /**
-         * @description How a text is compared, never minding case.
+         * @description How a value is compared. Comparisons ignore case.
          * @enum {string}
          */
         How: "contains" | "lacks" | "is" | "matches" | "exists" | "missing" | "over";
@@ -5737,153 +6034,178 @@ export interface components {
         ImportInput: {
             /**
              * Format: uuid
-             * @description Domain of the users whose names have none; the primary one if missing.
+             * @description The domain for names that have none. The default is the primary domain.
              */
             domain?: string | null;
-            /** @description Give a password to those that the table gives none; the answer has it, once. */
+            /**
+             * @description Generates a password for each user who has none in the table. It appears only in this
+             *     response.
+             */
             generate_passwords?: boolean;
-            /** @description Lines of the file whose users are made, at most 100 at a time; empty: none are, it is only checked. */
+            /**
+             * @description The numbers of the rows to import, at most 100 per request. If the list is empty, the table
+             *     is only validated.
+             */
             make?: number[];
-            /** @description Make the groups that the column Groups names and that are not there. They get lines of their own, behind the last. */
+            /**
+             * @description Creates the missing groups that the Groups column names. They are added as extra rows after
+             *     the last one.
+             */
             make_groups?: boolean | null;
             /**
              * Format: uuid
-             * @description Template for them.
+             * @description The template to apply to the new users.
              */
             template?: string | null;
             /**
-             * @description The text of the file; `POST /users/import/text` makes it of one that is not UTF-8. The first line names the columns: Name
-             *     (needed), Password, FullName, Description, MailAddress, Groups, and GivenName, Surname, Title, Department, Company, Office,
-             *     Phone, Mobile, Fax, HomePhone, PostalAddress. Names that exports of other mail servers have for them are known too.
-             *     It may also be a table of groups (with Members) or of aliases (with Target), Kerio's `users.cfg`, what Zimbra's `zmprov` prints,
-             *     a passwd-file, or `aliases` or `virtual` of Postfix.
+             * @description The text of the file. Use `POST /users/import/text` to convert a file that is not UTF-8. The
+             *     first line names the columns: Name (required), Password, FullName, Description, MailAddress,
+             *     Groups, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax,
+             *     HomePhone and PostalAddress. The column names in exports of other mail servers are also
+             *     recognised. The text can also be a table of groups (with Members) or aliases (with Target),
+             *     Kerio's `users.cfg`, the output of Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases`
+             *     or `virtual` file.
              */
             text: string;
         };
-        /** @description What a table holds. */
+        /** @description The result of validating or importing a table. */
         ImportReport: {
-            /** @description What stands out, one sentence each. */
+            /** @description Notes about the file, one sentence each. */
             notes: string[];
-            /** @description The lines; only those that were to be made, if some were. */
+            /** @description The rows. If `make` was given, only those rows are listed. */
             rows: components["schemas"]["ImportRow"][];
-            /** @description Columns that are not known and not read. */
+            /** @description The columns that were not recognised and are ignored. */
             unknown_columns: string[];
         };
-        /** @description A line of the table. Deliberately without Debug. */
+        /** @description A row of the table. */
         ImportRow: {
-            /** @description Name as it is shown. */
+            /** @description The display name. */
             display_name: string;
-            /** @description What it is. */
+            /** @description The kind of account. */
             kind: components["schemas"]["RowKind"];
-            /** @description Line of a table of users, as a spreadsheet counts it; of other files, a number. Lines are to be made in this order. */
+            /**
+             * @description The spreadsheet row number for a table of users, or a sequence number for other files. Rows
+             *     must be imported in this order.
+             */
             line: number;
-            /** @description Login name; with its domain if that is not the one of the others. */
+            /** @description The login name. It includes the domain if that differs from the domain of the import. */
             name: string;
             /**
              * Format: password
-             * @description The password that was generated; only when the user was made.
+             * @description The generated password. It is present only if the user was created.
              */
             password?: string | null;
-            /** @description Why it cannot be made; empty otherwise. */
+            /** @description The reason why the account cannot be created; otherwise empty. */
             problem: string;
-            /** @description What becomes of it. */
+            /** @description The import status. */
             state: components["schemas"]["RowState"];
         };
         /** @description A release on a node. */
         InstalledRelease: {
-            /** @description What became of it, in words. */
+            /** @description A description of the release's state. */
             state: string;
-            /** @description Its version. */
+            /** @description The version of the release. */
             version: string;
         };
-        /** @description An invite to make. */
+        /** @description An invite to create. */
         InviteInput: {
-            /** @description Only a node of this host name may use it; empty: any. */
+            /** @description The host name of the only node that may use the invite; empty for any node. */
             host?: string;
             /**
              * Format: int32
-             * @description How long it is good, in minutes, up to seven days; as the setting `cluster.invite_minutes` says if missing.
+             * @description The lifetime in minutes, up to seven days. The default is the setting
+             *     `cluster.invite_minutes`.
              */
             minutes?: number | null;
         };
         /**
-         * @description What became of an invite.
+         * @description The state of an invite.
          * @enum {string}
          */
         InviteState: "open" | "used" | "expired" | "revoked";
-        /** @description An invite as it is listed: without its code. */
+        /** @description An invite, without its code. */
         InviteView: {
             /**
              * Format: int64
-             * @description When it was made.
+             * @description The creation time.
              */
             created: number;
             /**
              * Format: int64
-             * @description When it stops being good.
+             * @description The expiry time.
              */
             expires: number;
-            /** @description Only a node of this name may use it; empty: any. */
+            /** @description The host name of the only node that may use the invite; empty for any node. */
             host: string;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The invite ID.
              */
             id: string;
             /**
              * Format: int64
-             * @description The node that joined with it.
+             * @description The node that joined with this invite.
              */
             node?: number | null;
-            /** @description What became of it. */
+            /** @description The state of the invite. */
             state: components["schemas"]["InviteState"];
             waiting?: components["schemas"]["WaitingNode"] | null;
         };
-        /** @description What is needed to join. Deliberately without Debug. */
+        /** @description A request to join a domain. */
         JoinInput: components["schemas"]["DirectoryPlace"] & components["schemas"]["AdministratorInput"] & {
             /** @description NetBIOS name of the machine account. */
             computer?: string;
             /**
              * Format: uuid
-             * @description Mail domain that accounts are mapped into; the primary one if missing.
+             * @description The mail domain into which accounts are mapped. The default is the primary domain.
              */
             mail_domain?: string | null;
             /** @description Host names that clients use besides those of the nodes. */
             names?: string[];
-            /** @description Container, as a distinguished name or relative to the domain; empty: the domain's usual one. */
+            /**
+             * @description The container, as a distinguished name or relative to the domain. If empty, the domain's
+             *     default container is used.
+             */
             ou?: string;
-            /** @description Whether an account of that name may be taken over; it gets a new password. */
+            /** @description Whether an existing account with this name may be taken over. Its password is then reset. */
             replace?: boolean;
         };
-        /** @description What came of joining. */
+        /** @description The result of joining a domain. */
         JoinedView: components["schemas"]["MembershipView"] & {
-            /** @description Whether the account is new, and not taken over. */
+            /** @description Whether the account was created rather than taken over. */
             created: boolean;
-            /** @description Entries of the keytab: never the keys. */
+            /** @description The keytab entries, without their keys. */
             keytab: string[];
-            /** @description The principal that signed on with a ticket, for a proof. */
+            /** @description The principal that signed in with a Kerberos ticket to verify the join. */
             proven: string;
-            /** @description What the domain trusts, a line each: people of these domains come with sources of their own. */
+            /**
+             * @description The domain's trust relationships, one per line. Each trusted domain needs a source of its
+             *     own.
+             */
             trusts: string[];
-            /** @description What the administrator should know. */
+            /** @description Warnings for the administrator. */
             warnings: string[];
         };
-        /** @description How long mail stays, in days. What is missing is as it is set further up; 0 switches it off. */
+        /**
+         * @description Retention periods in days. An omitted value is inherited from the level above, and 0 disables
+         *     the rule.
+         */
         KeepingRules: {
             /**
              * Format: int32
-             * @description The same for all folders of mail without a rule of their own: at least 30.
+             * @description The retention period for all mail folders without their own rule. The minimum is 30.
              * @default null
              */
             all: number | null;
             /**
              * Format: int32
-             * @description How long what was deleted can be got back: at most 365, 30 if nothing is set. Not for single users.
+             * @description How long deleted items remain recoverable. The maximum is 365 and the default is 30. It
+             *     cannot be set for individual users.
              * @default null
              */
             bin: number | null;
             /**
-             * @description The same for folders by their full names, such as `Lists/News`.
+             * @description Retention periods for individual folders, by full name, such as `Lists/News`.
              * @default {}
              */
             folders: {
@@ -5891,112 +6213,112 @@ export interface components {
             };
             /**
              * Format: int32
-             * @description After how long messages leave Junk and the folders below it.
+             * @description The retention period for Junk and its subfolders.
              * @default null
              */
             junk: number | null;
             /**
              * Format: int32
-             * @description The same for Sent.
+             * @description The retention period for Sent and its subfolders.
              * @default null
              */
             sent: number | null;
             /**
              * Format: int32
-             * @description The same for Trash.
+             * @description The retention period for Trash and its subfolders.
              * @default null
              */
             trash: number | null;
         };
-        /** @description How long mail stays. */
+        /** @description A retention policy. */
         KeepingView: {
-            /** @description What holds where nothing is set here. */
+            /** @description The inherited values, which apply where nothing is set at this level. */
             inherited: components["schemas"]["KeepingRules"];
             preview?: components["schemas"]["CleanOutPreview"] | null;
-            /** @description What is set here. */
+            /** @description The values set at this level. */
             set: components["schemas"]["KeepingRules"];
         };
-        /** @description A folder of mail. */
+        /** @description A mail folder. */
         KeptFolder: {
             /**
              * Format: int64
-             * @description Their size.
+             * @description Their total size in bytes.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description Its number.
+             * @description The folder id.
              */
             id: number;
             /**
              * Format: int32
-             * @description Messages in it.
+             * @description The number of messages.
              */
             messages: number;
-            /** @description Its full name. */
+            /** @description The full name of the folder. */
             name: string;
         };
-        /** @description Who gets a kept mailbox. */
+        /** @description The target of a mailbox transfer. */
         KeptHeir: {
             /**
              * Format: uuid
-             * @description The user.
+             * @description The user who receives the mailbox.
              */
             mail_to: string;
         };
-        /** @description A message to read. */
+        /** @description A message with its text. */
         KeptLetter: components["schemas"]["KeptLine"] & {
-            /** @description Names of its attachments. */
+            /** @description The names of the attachments. */
             attachments: string[];
-            /** @description Its text, without any markup; of a long one the beginning. */
+            /** @description The body as plain text, truncated if it is long. */
             text: string;
         };
         /** @description A message in a list. */
         KeptLine: {
             /**
              * Format: int32
-             * @description Its size.
+             * @description The size in bytes.
              */
             bytes: number;
-            /** @description Who wrote it. */
+            /** @description The sender. */
             from: string;
             /**
              * Format: int64
-             * @description When it came, in milliseconds since the Unix epoch.
+             * @description When the message was received, in milliseconds since the Unix epoch.
              */
             received: number;
-            /** @description Subject. */
+            /** @description The subject. */
             subject: string;
-            /** @description To whom. */
+            /** @description The recipients. */
             to: string;
             /**
              * Format: int32
-             * @description Its number in the folder.
+             * @description The UID of the message in its folder.
              */
             uid: number;
         };
-        /** @description Some messages of a folder, those that came last first. */
+        /** @description A page of the messages in a folder, newest first. */
         KeptLines: {
-            /** @description At most 50. */
+            /** @description The messages on this page, at most 50. */
             items: components["schemas"]["KeptLine"][];
             /**
              * Format: int64
-             * @description How many there are in all.
+             * @description The total number of matching messages.
              */
             total: number;
         };
-        /** @description A page of kept mailboxes, of those who were removed last first. */
+        /** @description A page of retained mailboxes, most recently removed first. */
         KeptPage: {
-            /** @description The page. */
+            /** @description The mailboxes on this page. */
             items: components["schemas"]["KeptView"][];
-            /** @description How many there are in all. */
+            /** @description The total number of retained mailboxes. */
             total: number;
         };
-        /** @description The mailbox of a user who was removed. */
+        /** @description The retained mailbox of a removed user. */
         KeptView: {
             /**
              * Format: int64
-             * @description Their size.
+             * @description The total size of the items.
              */
             bytes?: number | null;
             /** @description The full name. */
@@ -6006,21 +6328,24 @@ export interface components {
              * @description The domain, if it is known.
              */
             domain?: string | null;
-            /** @description Whether a hold keeps it from being erased or given to another user. */
+            /** @description Whether a hold prevents the mailbox from being erased or transferred. */
             held: boolean;
             /**
              * Format: uuid
-             * @description The id that the user had.
+             * @description The ID of the removed user.
              */
             id: string;
-            /** @description The address that the user had. Where `removed` is missing, what the messages suggest, or else the id. */
+            /**
+             * @description The address of the removed user. If `removed` is null, this is inferred from the messages,
+             *     or else it is the ID.
+             */
             mail: string;
             /**
              * Format: int64
-             * @description Items in it; missing while its store does not answer.
+             * @description The number of items; null while the store is not responding.
              */
             messages?: number | null;
-            /** @description The name in the domain; empty if it is not known. */
+            /** @description The name within the domain; empty if it is not known. */
             name: string;
             /**
              * Format: int64
@@ -6029,114 +6354,120 @@ export interface components {
             removed?: number | null;
             successor?: components["schemas"]["SuccessorView"] | null;
         };
-        /** @description Who makes keys, and for which hosts. Deliberately without Debug. */
+        /** @description A request to create service keys. */
         KeysInput: components["schemas"]["AdministratorInput"] & {
             /** @description Host names that clients use besides those of the nodes. */
             names?: string[];
-            /** @description Whether keys that are there already get replaced; tickets with the former ones are refused then. */
+            /** @description Whether existing keys are replaced. Tickets for the previous keys are then rejected. */
             replace?: boolean;
         };
-        /** @description Entries of the keytab: never the keys. */
+        /** @description The keytab entries, without their keys. */
         KeytabView: {
-            /** @description Principal, key version and encryption type of each entry, in words. */
+            /** @description The principal, key version and encryption type of each entry. */
             entries: string[];
         };
         /**
-         * @description What kind of directory a source is.
+         * @description The kind of directory.
          * @enum {string}
          */
         KindName: "active_directory" | "open_directory" | "ldap";
-        /** @description The last backup that was taken to its end. */
+        /** @description The last backup that was downloaded completely. */
         LastBackup: {
             /**
              * Format: int64
-             * @description When it was begun, in milliseconds since 1970.
+             * @description When the backup started, in milliseconds since the Unix epoch.
              */
             at: number;
             /**
              * Format: int64
-             * @description Bytes of those.
+             * @description The total size of the messages in bytes.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description Mailboxes in it.
+             * @description The number of mailboxes.
              */
             mailboxes: number;
             /**
              * Format: int64
-             * @description Messages in them.
+             * @description The number of messages.
              */
             messages: number;
         };
-        /** @description How to leave. */
+        /** @description Options for leaving a domain. */
         LeaveInput: {
             by?: components["schemas"]["AdministratorInput"] | null;
-            /** @description Keep the source, switched off, and its accounts as they are; otherwise they are disabled and stay with their mail. */
+            /**
+             * @description Disables the source but keeps it, and leaves its accounts unchanged. Otherwise the accounts
+             *     are disabled and keep their mail.
+             */
             keep_source?: boolean;
         };
         /**
-         * @description What becomes of the mail.
+         * @description How mail for a leaver is handled.
          * @enum {string}
          */
         LeaverChoice: "domain" | "keep" | "forward" | "reject";
-        /** @description What is to become of the mail. */
+        /** @description The handling to set for a leaver's mail. */
         LeaverMailInput: {
-            /** @description Whether the mailbox gets forwarded mail too. */
+            /** @description Whether the mailbox keeps a copy of forwarded mail. */
             copy?: boolean;
-            /** @description What. */
+            /** @description The handling. */
             mail: components["schemas"]["LeaverChoice"];
-            /** @description For domains only: whether mail may be forwarded to addresses that are not ours; as before if missing. */
+            /**
+             * @description For domains only: whether mail may be forwarded to external addresses. If omitted, the value
+             *     is unchanged.
+             */
             outside?: boolean | null;
-            /** @description Who gets forwarded mail: a name in the same domain, or a full address. */
+            /** @description The forwarding target: a name in the same domain, or a full address. */
             to?: string;
         };
-        /** @description What becomes of the mail of a user who is disabled or has expired. */
+        /** @description How mail is handled for a user who is disabled or has expired. */
         LeaverMailView: {
-            /** @description Whether the mailbox gets forwarded mail too. */
+            /** @description Whether the mailbox keeps a copy of forwarded mail. */
             copy: boolean;
-            /** @description What holds, in words. */
+            /** @description A description of the effective handling. */
             holds: string;
-            /** @description What was chosen here. */
+            /** @description The handling that is set at this level. */
             mail: components["schemas"]["LeaverChoice"];
-            /** @description Whether the domain lets mail of leavers be forwarded to addresses that are not ours. */
+            /** @description Whether the domain allows mail for leavers to be forwarded to external addresses. */
             outside: boolean;
-            /** @description Who gets forwarded mail; empty without a forward. */
+            /** @description The forwarding address; empty if mail is not forwarded. */
             to: string;
         };
-        /** @description Who or what is locked out. */
+        /** @description The user or IP address to unlock. */
         Locked: {
-            /** @description A user's name, or an address. */
+            /** @description A user name or an IP address. */
             name: string;
         };
-        /** @description A line of the log. */
+        /** @description A log line. */
         LogLine: {
             /**
              * Format: int64
-             * @description When, in milliseconds since the Unix epoch.
+             * @description The time of the line, in milliseconds since the Unix epoch.
              */
             at: number;
-            /** @description What it is about, such as `mail` or `security`. */
+            /** @description The category, such as `mail` or `security`. */
             category: string;
             /** @description `error`, `warn`, `info`, `debug` or `trace`. */
             level: string;
-            /** @description Host name of its node. */
+            /** @description The host name of the node that wrote the line. */
             node: string;
-            /** @description The line. */
+            /** @description The text of the line. */
             text: string;
         };
         /** @description The logs of all nodes. */
         LogLines: {
-            /** @description Newest first. */
+            /** @description The lines, newest first. */
             items: components["schemas"]["LogLine"][];
-            /** @description Host names of nodes that did not answer. */
+            /** @description The host names of nodes that did not respond. */
             silent: string[];
         };
-        /** @description How much there was of something on a day. */
+        /** @description The count of one kind of event on one day. */
         MailCount: {
             /**
              * Format: int64
-             * @description Their bytes.
+             * @description The total size of the messages in bytes.
              * @default 0
              */
             bytes: number;
@@ -6148,167 +6479,193 @@ export interface components {
             day: number;
             /**
              * Format: int64
-             * @description Messages.
+             * @description The number of messages.
              * @default 0
              */
             messages: number;
             /**
-             * @description What happened, such as `accepted` or `sent`, or `junk`; `refused`, `postponed` and `junk` again by cause, as in `refused:virus`.
+             * @description The event, such as `accepted` or `sent`, or `junk`. The events `refused`, `postponed` and
+             *     `junk` are also counted by cause, as in `refused:virus`.
              * @default
              */
             what: string;
         };
-        /** @description How much mail there was. */
+        /** @description Mail statistics. */
         MailCounts: {
-            /** @description By day and kind, of all nodes that answer. */
+            /** @description The counts per day and event, from all nodes that responded. */
             items: components["schemas"]["MailCount"][];
         };
-        /** @description The folders of mail of a mailbox, and who has rights to all of it. */
+        /** @description The mail folders of a mailbox, and the rights that apply to the whole mailbox. */
         MailFolderList: {
-            /** @description Who sees all folders of every kind: the shares of the folder with the id 0. */
+            /** @description The shares that cover all folders of every kind, which use the folder ID 0. */
             all: components["schemas"]["ShareView"][];
-            /** @description Who acts in the owner's name; of a shared mailbox, its members. */
+            /** @description The owner's delegates, or the members of a shared mailbox. */
             deputies: components["schemas"]["ColleagueView"][];
-            /** @description By name. */
+            /** @description The folders, sorted by name. */
             items: components["schemas"]["MailFolderView"][];
         };
-        /** @description The name of a public folder of mail. */
+        /** @description The name of a public mail folder. */
         MailFolderName: {
-            /** @description With `/` between the levels. */
+            /** @description The name, with `/` as the hierarchy separator. */
             name: string;
         };
-        /** @description A folder of mail. */
+        /** @description A mail folder. */
         MailFolderView: {
-            /** @description Its id. */
+            /** @description The folder ID. */
             id: string;
             /**
              * Format: int32
              * @description Number of messages in it.
              */
             messages: number;
-            /** @description Its name, with `/` between the levels. */
+            /** @description The folder name, with `/` as the hierarchy separator. */
             name: string;
-            /** @description Who else sees it. */
+            /** @description The users and groups with whom the folder is shared. */
             shares: components["schemas"]["ShareView"][];
         };
-        /** @description What other servers report, added up. */
+        /** @description Totals from the reports of other servers. */
         MailReport: {
             /**
-             * @description `senders`: who sends in the name of the domain; `encryption`: connections to your servers.
+             * @description The subject of the report: `senders` for hosts that send mail in the domain's name, or
+             *     `encryption` for connections to your servers.
              * @default
              */
             about: string;
             /**
-             * @description Which domain.
+             * @description The domain.
              * @default
              */
             domain: string;
             /**
              * Format: int64
-             * @description How often it was proven, or encrypted.
+             * @description The number of authenticated messages or encrypted connections.
              * @default 0
              */
             right: number;
             /**
-             * @description The address that sent, or the kind of failure.
+             * @description The sending IP address, or the kind of failure.
              * @default
              */
             source: string;
             /**
              * Format: int64
-             * @description How often not.
+             * @description The number of failures.
              * @default 0
              */
             wrong: number;
         };
-        /** @description What other servers report. */
+        /** @description Reports received from other servers. */
         MailReports: {
-            /** @description Added up by domain and source. */
+            /** @description The totals per domain and source. */
             items: components["schemas"]["MailReport"][];
         };
-        /** @description A rule. */
+        /** @description An administrator's mail rule. */
         MailRule: {
             /**
-             * @description One condition is enough; otherwise all must hold.
+             * @description Whether one matching condition is enough. Otherwise all conditions must match.
              * @default false
              */
             any: boolean;
             /**
-             * @description What must hold.
+             * @description The conditions.
              * @default []
              */
             conditions: components["schemas"]["Condition"][];
             /**
-             * @description What is done then.
+             * @description The action to take when the rule matches.
              * @default take
              */
             decision: components["schemas"]["Decision"];
             /**
-             * @description It is left out.
+             * @description Whether the rule is skipped.
              * @default false
              */
             disabled: boolean;
             /**
-             * @description For people.
+             * @description The display name of the rule.
              * @default
              */
             name: string;
             /**
              * Format: int32
-             * @description Points that are added to the rating, in tenths.
+             * @description The amount that is added to the spam score, in tenths of a point.
              * @default 0
              */
             points: number;
             /**
-             * @description It is for attachments of what your users and devices send, not for mail from outside.
+             * @description Whether the rule applies to attachments that your users and devices send, instead of to
+             *     inbound mail.
              * @default false
              */
             sent: boolean;
         };
-        /** @description Rules of the administrator for mail from outside. */
+        /** @description The administrator's rules for inbound external mail. */
         MailRules: {
-            /** @description In their order: the first that takes, sets aside or refuses ends the list. */
+            /**
+             * @description The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
+             *     junk or rejects it.
+             */
             rules: components["schemas"]["MailRule"][];
         };
         /**
-         * @description What the mailbox of a user is for.
+         * @description The purpose of a user's mailbox.
          * @enum {string}
          */
         MailboxPurpose: "person" | "shared" | "public";
-        /** @description Who looks after a resource. */
+        /** @description The managers of a resource. */
         ManagersInput: {
             /**
              * Format: int64
-             * @description `changed` of the resource as it was when the change was begun; if it was changed since, nothing is done.
+             * @description The resource's `changed` value when it was read. The request is rejected if the resource has
+             *     changed since then.
              */
             changed?: number | null;
-            /** @description Users and groups, in place of those until now that the caller sees; without any it takes no mail. */
+            /**
+             * @description The users and groups that replace the managers visible to the caller. A resource without
+             *     managers accepts no mail.
+             */
             managers: string[];
         };
-        /** @description What an administrator decided about the mapping of a source; everything else has the defaults of its kind. */
+        /**
+         * @description The customised parts of a source's mapping. Everything else uses the defaults for its kind of
+         *     directory.
+         */
         MappingInput: {
-            /** @description Attributes by field; the first that has a value counts. An empty list leaves the field empty. */
+            /**
+             * @description The attributes for each field. The first one with a value is used, and an empty list leaves
+             *     the field empty.
+             */
             attributes?: {
                 [key: string]: string[];
             };
-            /** @description Distinguished names below which is searched; empty: the base of the source. Not for Active Directory. */
+            /**
+             * @description The search bases. If the list is empty, the base of the source is used. Not supported for
+             *     Active Directory.
+             */
             bases?: string[];
             /**
              * Format: int64
-             * @description Hours that passwords count while the directory is away: 0 is never; missing: as the setting for all has it.
+             * @description The number of hours for which cached passwords are accepted while the directory is
+             *     unreachable; 0 disables the cache. If omitted, the global setting applies.
              */
             cached_passwords_hours?: number | null;
-            /** @description Keys of the users, groups and other entries that are mapped where some are chosen; with a group everybody in it. */
+            /**
+             * @description The keys of the users, groups and other entries that are mapped in `chosen` mode. Selecting
+             *     a group includes all its members.
+             */
             chosen?: string[];
-            /** @description LDAP filters by class; an empty one maps none of the class. Not for Active Directory. */
+            /**
+             * @description The LDAP filter for each class. An empty filter maps no entries of that class. Not supported
+             *     for Active Directory.
+             */
             filters?: {
                 [key: string]: string;
             };
-            /** @description Who is mapped. */
+            /** @description Which entries are mapped. */
             mode?: components["schemas"]["ModeName"];
-            /** @description How users change their passwords here. */
+            /** @description How users' password changes are sent to the directory. */
             password_change?: components["schemas"]["PasswordChangeName"];
-            /** @description Kerberos realm; empty: the directory's domain in upper case. */
+            /** @description The Kerberos realm. If empty, the directory's domain in upper case is used. */
             realm?: string;
         };
         /** @description The mapping of a source. */
@@ -6317,32 +6674,32 @@ export interface components {
             classes: components["schemas"]["ClassView"][];
             /** @description All fields that can be changed. */
             fields: components["schemas"]["FieldView"][];
-            /** @description What was changed. */
+            /** @description The customised values. */
             mapping: components["schemas"]["MappingInput"];
-            /** @description Why what is stored cannot be used; empty if it can. */
+            /** @description The reason why the stored mapping is unusable; empty if it is valid. */
             problem: string;
         };
         /** @description A member of a group. */
         Member: {
-            /** @description How it is shown. */
+            /** @description The display name. */
             display_name: string;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The account ID.
              */
             id: string;
             /** @description `user`, `group` or `contact`. */
             kind: string;
-            /** @description Its address. */
+            /** @description The primary address. */
             mail: string;
-            /** @description Its name. */
+            /** @description The account name. */
             name: string;
         };
-        /** @description Who comes into a group and who goes. */
+        /** @description The members to add to and remove from a group. */
         MemberChange: {
-            /** @description Accounts to put in: users, groups, contacts. */
+            /** @description The users, groups and contacts to add. */
             add?: string[];
-            /** @description Accounts to take out. */
+            /** @description The accounts to remove. */
             remove?: string[];
         };
         /** @description An unfinished Raft membership change (joint consensus). Until it finishes, the group needs a majority of both sets of voters. */
@@ -6360,18 +6717,18 @@ export interface components {
             dn: string;
             /** @description DNS name of the domain. */
             domain: string;
-            /** @description Former keys that are still taken. */
+            /** @description The versions of previous keys that are still accepted. */
             former_keys: number[];
-            /** @description Host names that tickets are taken for. */
+            /** @description The host names for which Kerberos tickets are accepted. */
             hosts: string[];
             /**
              * Format: uuid
-             * @description The source that reads the directory with it.
+             * @description The ID of the source that uses this account to read the directory.
              */
             id: string;
             /**
              * Format: int64
-             * @description When it was joined, in milliseconds since 1970.
+             * @description When the domain was joined, in milliseconds since the Unix epoch.
              */
             joined: number;
             /**
@@ -6379,55 +6736,56 @@ export interface components {
              * @description Version of the key.
              */
             key_version: number;
-            /** @description Service principal names that are missing in the directory for want of rights. */
+            /** @description The service principal names that could not be registered because of insufficient rights. */
             missing: string[];
-            /** @description Those of them that are not nodes. */
+            /** @description The entries of `hosts` that are not nodes. */
             names: string[];
             /** @description NetBIOS name of the domain. */
             netbios: string;
             /**
              * Format: int64
-             * @description When its password was set, in milliseconds since 1970.
+             * @description When the account's password was set, in milliseconds since the Unix epoch.
              */
             password_set: number;
             /** @description Kerberos realm. */
             realm: string;
         };
-        /** @description Something that happened to a message. */
+        /** @description A message tracking event. */
         MessageEvent: {
             /**
              * Format: int64
-             * @description When, in milliseconds since the Unix epoch.
+             * @description The time of the event, in milliseconds since the Unix epoch.
              * @default 0
              */
             at: number;
             /**
-             * @description The address in `From`, if it is proven.
+             * @description The address in `From`, if it is authenticated.
              * @default
              */
             author: string;
             /**
-             * @description Rules that held.
+             * @description The spam rules that matched.
              * @default []
              */
             because: components["schemas"]["MessageReason"][];
             /**
-             * @description Who or what has decided; empty: nobody had to.
+             * @description The rule or person that made the decision; empty if no decision was needed.
              * @default
              */
             by: string;
             /**
-             * @description Why it was refused, put off or set aside, as one word that figures count.
+             * @description The reason why the message was rejected, deferred or filed as junk, as a keyword for the
+             *     statistics.
              * @default
              */
             cause: string;
             /**
-             * @description Envelope sender; empty: nobody.
+             * @description The envelope sender; empty for the null sender.
              * @default
              */
             from: string;
             /**
-             * @description Where it came from.
+             * @description The host from which the message came.
              * @default
              */
             host: string;
@@ -6437,24 +6795,24 @@ export interface components {
              */
             id: string;
             /**
-             * @description It went into the folder for spam.
+             * @description Whether the message was delivered to the Junk folder.
              * @default false
              */
             junk: boolean;
             /**
-             * @description Host name of the node where it happened.
+             * @description The host name of the node on which the event occurred.
              * @default
              */
             node: string;
             /**
              * Format: int32
-             * @description Sum of the rules, in tenths of a point.
+             * @description The spam score, in tenths of a point.
              * @default 0
              */
             points: number;
             /**
              * Format: int64
-             * @description Bytes.
+             * @description The size in bytes.
              * @default 0
              */
             size: number;
@@ -6464,192 +6822,200 @@ export interface components {
              */
             subject: string;
             /**
-             * @description The answer, the host that has it, or why not.
+             * @description The SMTP reply, the host that accepted the message, or the reason for the failure.
              * @default
              */
             text: string;
             /**
-             * @description Recipients that it is about.
+             * @description The recipients to whom the event applies.
              * @default []
              */
             to: string[];
             /**
-             * @description Who had signed on.
+             * @description The authenticated user.
              * @default
              */
             user: string;
             /**
-             * @description At the door `accepted`, `refused` or `postponed`; by a mailbox's own rules `sorted` or `discarded`; then `delivered`, `sent`, `deferred`
-             *     or `failed`; by an administrator `corrected`.
+             * @description The event: `accepted`, `refused` or `postponed` on receipt; `sorted` or `discarded` by a
+             *     mailbox's rules; then `delivered`, `sent`, `deferred` or `failed`; or `corrected` by an
+             *     administrator.
              * @default
              */
             what: string;
         };
-        /** @description What became of messages, on all nodes. */
+        /** @description Message tracking results from all nodes. */
         MessageList: {
-            /** @description Those of a message together, newest message first. */
+            /** @description The events, grouped by message, newest message first. */
             items: components["schemas"]["MessageEvent"][];
-            /** @description Host names of nodes that did not say what happened there. */
+            /** @description The host names of nodes that did not respond. */
             silent: string[];
         };
-        /** @description What a message is. */
+        /** @description The correct classification of a message. */
         MessageOpinion: {
-            /** @description Spam that was missed; otherwise wanted mail that was taken for spam. */
+            /** @description True for spam that was missed, false for legitimate mail that was classified as spam. */
             spam: boolean;
         };
-        /** @description A rule that held for a message. */
+        /** @description A spam rule that matched a message. */
         MessageReason: {
             /**
-             * @description Its name.
+             * @description The rule name.
              * @default
              */
             name: string;
             /**
              * Format: int32
-             * @description What it adds, in tenths of a point.
+             * @description The rule's contribution to the spam score, in tenths of a point.
              * @default 0
              */
             points: number;
             /**
-             * @description What it says.
+             * @description A description of the rule.
              * @default
              */
             text: string;
         };
         /**
-         * @description What is going on for somebody.
+         * @description The status of a user's current or most recent run.
          * @enum {string}
          */
         MigrationActivity: "none" | "waiting" | "working" | "done" | "failed" | "stopped";
-        /** @description So much. */
+        /** @description A quantity of migrated data. */
         MigrationAmount: {
             /**
              * Format: int64
-             * @description Their bytes.
+             * @description The total size of the messages, in bytes.
              * @default 0
              */
             bytes: number;
             /**
              * Format: int64
-             * @description Messages.
+             * @description The number of messages.
              * @default 0
              */
             messages: number;
             /**
              * Format: int64
-             * @description Events, tasks, notes and contacts. A file of them counts as one until it is read.
+             * @description The number of events, tasks, notes and contacts. A file of these counts as one until it has
+             *     been read.
              * @default 0
              */
             objects: number;
         };
-        /** @description A folder there, and what becomes of it. */
+        /** @description A source folder and the local folder to which it is mapped. */
         MigrationFolder: {
-            /** @description What it has. */
+            /** @description All items in the folder. */
             found: components["schemas"]["MigrationAmount"];
-            /** @description Its name here. */
+            /** @description The local name. */
             here: string;
-            /** @description What of it had not come when the run began. */
+            /** @description The items that had not been imported when the run started. */
             new: components["schemas"]["MigrationAmount"];
-            /** @description Its name there. */
+            /** @description The name in the source. */
             there: string;
         };
-        /** @description A move to be made or changed. */
+        /** @description A migration to create or update. */
         MigrationInput: {
-            /** @description For each origin the password of its administrator, or the secret of its place. `null` keeps the one of the same address. */
+            /**
+             * @description For each origin, the administrator's password or the secret of its storage location. `null`
+             *     keeps the stored value for the same address.
+             */
             passwords?: (string | null)[];
-            /** @description What is chosen. */
+            /** @description The migration settings. */
             settings: components["schemas"]["MigrationSettings"];
         };
         /**
-         * @description What a run does.
+         * @description The type of a run.
          * @enum {string}
          */
         MigrationJob: "survey" | "rehearsal" | "copy";
-        /** @description All moves. */
+        /** @description All migrations. */
         MigrationList: {
-            /** @description The oldest first. */
+            /** @description The migrations, oldest first. */
             items: components["schemas"]["MigrationPlan"][];
         };
-        /** @description A server, or files. */
+        /** @description A migration source: a server or a set of files. */
         MigrationOrigin: {
-            /** @description SHA-256 of a certificate that is trusted whoever has signed it. */
+            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
-            /** @description Name or address. */
+            /** @description The host name or IP address. */
             host: string;
             /** @enum {string} */
             kind: "imap";
             /**
              * Format: int32
-             * @description Usually 993 with `tls`, else 143.
+             * @description The port, usually 993 with `tls` and otherwise 143.
              */
             port: number;
-            /** @description How the line is protected. */
+            /** @description The transport security of the connection. */
             security?: components["schemas"]["MigrationSecurity"];
-            /** @description Whose password opens the mailboxes. */
+            /** @description How to sign in to the mailboxes. */
             sign_on?: components["schemas"]["MigrationSignOn"];
         } | {
-            /** @description Who signs on for everybody; the URLs must name the person then. Without one, each person's own password is used. */
+            /**
+             * @description The account that signs in on behalf of all users. The URLs must then contain a
+             *     placeholder for the user. If this is not set, each user's own password is used.
+             */
             administrator?: string | null;
-            /** @description SHA-256 of a certificate that is trusted whoever has signed it. */
+            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
             fingerprint?: string | null;
             /** @enum {string} */
             kind: "dav";
             /**
-             * @description The server, or where a person's collections are; 4 at most. `{name}` stands for the person's name there, `{local}` and
-             *     `{domain}` for its parts.
+             * @description Up to 4 URLs of the server or of a user's collections. `{name}` stands for the user name
+             *     on the source server, and `{local}` and `{domain}` for its parts.
              */
             urls: string[];
         } | {
             /** @enum {string} */
             kind: "files";
-            /** @description Where they lie. The origin's password is its secret. */
+            /** @description The location of the files. The source's password is used as the secret for the location. */
             place: components["schemas"]["PlaceLocation"];
         };
-        /** @description Somebody who moves. */
+        /** @description A user in a migration. */
         MigrationPerson: {
             /**
              * Format: uuid
-             * @description The user here.
+             * @description The ID of the local account.
              */
             account: string;
-            /** @description Whether a password of their own is kept. */
+            /** @description Whether the user's own password is stored. */
             has_password: boolean;
-            /** @description The name there. */
+            /** @description The user name on the source server. */
             login: string;
-            /** @description What the runs did. */
+            /** @description The progress of the current or most recent run. */
             progress: components["schemas"]["MigrationProgress"];
-            /** @description How far they are. */
+            /** @description The user's cutover stage. */
             stage: components["schemas"]["MigrationStage"];
         };
-        /** @description A move. */
+        /** @description A migration. */
         MigrationPlan: {
-            /** @description For each origin, whether the password of its administrator is there. */
+            /** @description For each source, whether an administrator password is stored. */
             has_passwords: boolean[];
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The ID of the migration.
              */
             id: string;
-            /** @description What was chosen. */
+            /** @description The settings of the migration. */
             settings: components["schemas"]["MigrationSettings"];
-            /** @description What it does. */
+            /** @description The state of the migration. */
             state: components["schemas"]["MigrationState"];
         };
-        /** @description The run that is under way for somebody, or the last one. */
+        /** @description The progress of a user's current or most recent run. */
         MigrationProgress: {
             /**
-             * @description What is going on.
+             * @description The status of the run.
              * @default none
              */
             activity: components["schemas"]["MigrationActivity"];
             /**
              * Format: int64
-             * @description When it began, in milliseconds since the Unix epoch.
+             * @description The start time, in milliseconds since the Unix epoch.
              * @default null
              */
             began: number | null;
             /**
-             * @description What the run has stored.
+             * @description The items that the run has stored.
              * @default {
              *       "bytes": 0,
              *       "messages": 0,
@@ -6659,12 +7025,12 @@ export interface components {
             brought: components["schemas"]["MigrationAmount"];
             /**
              * Format: int64
-             * @description When the last run that copied came to its end.
+             * @description The time at which the last copy run completed.
              * @default null
              */
             copied: number | null;
             /**
-             * @description What of that the run has dealt with: at its end, all.
+             * @description The new items that the run has processed. At the end of the run, this equals `new`.
              * @default {
              *       "bytes": 0,
              *       "messages": 0,
@@ -6674,29 +7040,29 @@ export interface components {
             done: components["schemas"]["MigrationAmount"];
             /**
              * Format: int64
-             * @description When it ended.
+             * @description The end time, in milliseconds since the Unix epoch.
              * @default null
              */
             ended: number | null;
             /**
-             * @description Why the run ended early.
+             * @description The reason why the run ended early.
              * @default null
              */
             failure: string | null;
             /**
              * Format: int64
-             * @description Folders there.
+             * @description The number of folders in the source.
              * @default 0
              */
             folders: number;
             /**
              * Format: int64
-             * @description Changes, moves and deletions there that it has followed.
+             * @description The number of changes, moves and deletions in the source that the run has applied.
              * @default 0
              */
             followed: number;
             /**
-             * @description What is there.
+             * @description All items in the source.
              * @default {
              *       "bytes": 0,
              *       "messages": 0,
@@ -6705,12 +7071,12 @@ export interface components {
              */
             found: components["schemas"]["MigrationAmount"];
             /**
-             * @description What the run does.
+             * @description The type of the run.
              * @default survey
              */
             job: components["schemas"]["MigrationJob"];
             /**
-             * @description What of it had not come when the run began.
+             * @description The items that had not been imported when the run started.
              * @default {
              *       "bytes": 0,
              *       "messages": 0,
@@ -6720,91 +7086,95 @@ export interface components {
             new: components["schemas"]["MigrationAmount"];
             /**
              * Format: int64
-             * @description Things that did not come, or would not.
+             * @description The number of items that were not imported, or would not be.
              * @default 0
              */
             problems: number;
             /**
              * Format: int64
-             * @description Of a rehearsal: seconds that fetching all that is new would take.
+             * @description For a dry run, the estimated number of seconds needed to fetch all new items.
              * @default null
              */
             seconds: number | null;
         };
-        /** @description Something that did not come, or not as it was. */
+        /** @description An item that was not imported, or was imported with changes. */
         MigrationRemark: {
-            /** @description The folder there; may be empty. */
+            /** @description The source folder, which may be empty. */
             folder: string;
-            /** @description Whether something did not come. Each run tries it again. */
+            /** @description Whether the item was not imported. Every run retries such items. */
             is_missing: boolean;
-            /** @description What it is about. */
+            /** @description The affected item. */
             what: string;
-            /** @description What is the matter, and what can be done. */
+            /** @description The problem, and a remedy if there is one. */
             why: string;
         };
-        /** @description Of somebody's last run. */
+        /** @description The report of a user's last run. */
         MigrationReport: {
-            /** @description The folders. */
+            /** @description The source folders. */
             folders: components["schemas"]["MigrationFolder"][];
-            /** @description What the run did. */
+            /** @description The type of the run. */
             job: components["schemas"]["MigrationJob"];
             /**
              * Format: int64
-             * @description So many more there were.
+             * @description The number of further remarks that were omitted.
              */
             more: number;
             /** @description The first 5,000 remarks. */
             remarks: components["schemas"]["MigrationRemark"][];
         };
         /**
-         * @description How the line to an IMAP server is protected.
+         * @description The transport security of the connection to an IMAP server.
          * @enum {string}
          */
         MigrationSecurity: "tls" | "starttls" | "none";
-        /** @description What can be chosen of a move. */
+        /** @description The settings of a migration. */
         MigrationSettings: {
             /**
              * Format: int32
-             * @description So many people at a time, 1 to 32.
+             * @description The number of users that are migrated concurrently, from 1 to 32.
              */
             at_once?: number;
             /**
              * Format: int32
-             * @description Minutes from the end of a person's run to the next one.
+             * @description The number of minutes between the end of a user's run and the start of the next.
              */
             every_minutes?: number;
-            /** @description For people. */
+            /** @description The display name of the migration. */
             name: string;
             /**
              * Format: int64
-             * @description The node that does the work: the one that has the files. Without one, the node that leads.
+             * @description The node that runs the migration, which must have access to any source files. If this is not
+             *     set, the leader runs it.
              */
             node?: number | null;
-            /** @description Where mail, calendars and contacts are: 8 at most. */
+            /** @description The sources of mail, calendars and contacts, at most 8. */
             origins: components["schemas"]["MigrationOrigin"][];
-            /** @description Whether mail for who is not switched goes on to the other server of their domain. */
+            /**
+             * @description Whether mail for users who have not been cut over is relayed to the other server of their
+             *     domain (split-domain routing).
+             */
             shares_domain?: boolean;
         };
-        /** @description Whose password opens the mailboxes of an IMAP server. */
+        /** @description How to sign in to the mailboxes of an IMAP server. */
         MigrationSignOn: {
             /** @enum {string} */
             by: "own";
         } | {
             /** @enum {string} */
             by: "administrator";
-            /** @description The administrator. */
+            /** @description The administrator's user name. */
             name: string;
         } | {
             /** @enum {string} */
             by: "master";
-            /** @description The master user. */
+            /** @description The name of the master user. */
             name: string;
-            /** @description Between the two names, usually `*`. */
+            /** @description The separator between the two names, usually `*`. */
             separator: string;
         } | {
             /** @enum {string} */
             by: "exchange";
-            /** @description `DOMAIN/administrator`. */
+            /** @description The account name, as `DOMAIN/administrator`. */
             name: string;
         } | {
             /** @enum {string} */
@@ -6812,40 +7182,40 @@ export interface components {
         } | {
             /** @enum {string} */
             by: "microsoft";
-            /** @description Id of the application. */
+            /** @description The application (client) ID. */
             client: string;
-            /** @description Id of the tenant. */
+            /** @description The tenant ID. */
             tenant: string;
         };
         /**
-         * @description Where somebody works.
+         * @description The cutover stage of a user.
          * @enum {string}
          */
         MigrationStage: "before" | "switching" | "switched";
         /**
-         * @description What a move does without being asked.
+         * @description The state of a migration, which determines the runs that start automatically.
          * @enum {string}
          */
         MigrationState: "prepared" | "running" | "stopped" | "finished";
-        /** @description A client that could not connect. */
+        /** @description A failed TLS handshake. */
         MisfitView: {
-            /** @description Where it came from. */
+            /** @description The client's IP address. */
             address: string;
             /**
              * Format: int64
-             * @description When it tried last, in milliseconds since the Unix epoch.
+             * @description The time of the last attempt, in milliseconds since the Unix epoch.
              */
             at: number;
-            /** @description What was in the way. */
+            /** @description The reason for the failure. */
             reason: string;
         };
         /**
-         * @description Who is mapped.
+         * @description Which entries are mapped.
          * @enum {string}
          */
         ModeName: "all" | "chosen";
         /**
-         * @description How far a move is.
+         * @description The state of a mailbox move.
          * @enum {string}
          */
         MoveState: "waiting" | "copying" | "switching" | "done" | "cancelling" | "cancelled" | "failed";
@@ -6853,7 +7223,7 @@ export interface components {
         MoveView: {
             /**
              * Format: uuid
-             * @description Whose mailbox.
+             * @description The ID of the mailbox's account.
              */
             account: string;
             /**
@@ -6868,22 +7238,22 @@ export interface components {
             bytes_done: number;
             /**
              * Format: int64
-             * @description When it was asked for.
+             * @description When the move was requested.
              */
             created: number;
             /**
              * Format: int64
-             * @description When it ended.
+             * @description When the move ended.
              */
             ended?: number | null;
             /**
              * Format: int64
-             * @description From this store.
+             * @description The source store.
              */
             from: number;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The move ID.
              */
             id: string;
             /**
@@ -6896,147 +7266,159 @@ export interface components {
              * @description Messages copied.
              */
             messages_done: number;
-            /** @description Its name. */
+            /** @description The account name. */
             name: string;
-            /** @description Why it waits or failed, in words. */
+            /** @description The reason why the move is waiting or has failed. */
             problem: string;
-            /** @description How far it is. */
+            /** @description The state of the move. */
             state: components["schemas"]["MoveState"];
             /**
              * Format: int64
-             * @description To this store.
+             * @description The destination store.
              */
             to: number;
         };
-        /** @description Somebody who moves. */
+        /** @description A user in a migration. */
         Mover: components["schemas"]["MigrationPerson"] & {
-            /** @description The address here. */
+            /** @description The local address. */
             address: string;
             /**
              * Format: uuid
-             * @description The domain here.
+             * @description The local domain.
              */
             domain: string;
-            /** @description Whether mail that comes here is passed on to the old server. */
+            /** @description Whether incoming mail is forwarded to the old server. */
             mail_goes_there: boolean;
-            /** @description The name that is shown. */
+            /** @description The display name. */
             name: string;
         };
-        /** @description Somebody who is to move. */
+        /** @description A user to migrate. */
         MoverInput: {
-            /** @description The name there; left out: as it is, or the address here. */
+            /**
+             * @description The login name on the old server. If omitted, it is unchanged or defaults to the local
+             *     address.
+             */
             login?: string;
-            /** @description The own password there; left out: as it is; empty: none. */
+            /**
+             * @description The user's password on the old server. If omitted, it is unchanged; an empty string removes
+             *     it.
+             */
             password?: string | null;
-            /** @description The user here: id, name or address. */
+            /** @description The local user: ID, name or address. */
             user: string;
         };
-        /** @description The people of a move. */
+        /** @description The users of a migration. */
         MoverList: {
-            /** @description By address. */
+            /** @description The users, sorted by address. */
             items: components["schemas"]["Mover"][];
         };
-        /** @description People to be added, or changed. */
+        /** @description Users to add or update. */
         MoversInput: {
             /**
              * Format: uuid
-             * @description Also all users of this domain.
+             * @description Also adds all users of this domain.
              */
             domain?: string | null;
-            /** @description One by one. */
+            /** @description Individual users. */
             people?: components["schemas"]["MoverInput"][];
-            /** @description Whether the old server knows those of `domain` by their names alone, and not by their addresses. */
+            /**
+             * @description Whether the users of `domain` sign in to the old server with their names rather than their
+             *     addresses.
+             */
             short_names?: boolean;
         };
-        /** @description A run to be made. */
+        /** @description A run to start. */
         MoversRun: {
-            /** @description What it does. */
+            /** @description The kind of run. */
             job: components["schemas"]["MigrationJob"];
-            /** @description For whom; left out: for all. */
+            /** @description The users to process. The default is all users. */
             users?: string[] | null;
         };
-        /** @description Who is switched. With neither `users` nor `domain`: all. */
+        /** @description The users to switch over. If neither `users` nor `domain` is given, all users are switched. */
         MoversSwitch: {
             /**
-             * @description Back to the old server.
+             * @description Switches the users back to the old server.
              * @default false
              */
             back: boolean;
             /**
              * Format: uuid
-             * @description All of this domain.
+             * @description Switches all users of this domain.
              * @default null
              */
             domain: string | null;
             /**
-             * @description These.
+             * @description Switches these users.
              * @default null
              */
             users: string[] | null;
         };
-        /** @description Whether a new password is asked for at the next sign-on. */
+        /** @description Whether a password change is required at the next sign-in. */
         MustChange: {
-            /** @description Whether it is. */
+            /** @description Whether the user must change the password. */
             must_change: boolean;
         };
-        /** @description Whose names to set. */
+        /** @description A request to register service principal names. */
         NamesInput: components["schemas"]["AdministratorInput"] & {
-            /** @description Host names that clients use besides those of the nodes; missing: as they are. */
+            /** @description Host names that clients use besides those of the nodes. If omitted, they are unchanged. */
             names?: string[] | null;
         };
-        /** @description What a group has. */
+        /** @description The contents of a network group. */
         NetworkGroupInput: {
-            /** @description For people. */
+            /** @description A description for administrators. */
             description?: string;
-            /** @description Networks such as `192.0.2.0/24`, addresses and other groups such as `@office`, with commas between them. */
+            /**
+             * @description Comma-separated networks such as `192.0.2.0/24`, addresses, and other groups such as
+             *     `@office`.
+             */
             networks: string;
         };
-        /** @description A group of networks. */
+        /** @description A network group. */
         NetworkGroupView: {
-            /** @description For people. */
+            /** @description A description for administrators. */
             description: string;
-            /** @description Its name, without `@`. */
+            /** @description The group name, without `@`. */
             name: string;
-            /** @description Networks, addresses and other groups, with commas between them. */
+            /** @description Comma-separated networks, addresses and other groups. */
             networks: string;
-            /** @description Settings, rules, lists and groups that name it. */
+            /** @description The settings, rules, lists and groups that refer to this group. */
             used_by: string[];
         };
-        /** @description All groups. */
+        /** @description All network groups. */
         NetworkGroups: {
-            /** @description By name. */
+            /** @description The groups, sorted by name. */
             items: components["schemas"]["NetworkGroupView"][];
         };
-        /** @description A new application password, shown once. Deliberately without Debug. */
+        /** @description A new app password, which is shown only once. */
         NewAppPassword: {
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The ID of the app password.
              */
             id: string;
-            /** @description What to type into the program. */
+            /** @description The password to enter in the client. */
             password: string;
         };
         /** @description A new invite, shown once. */
         NewInvite: {
-            /** @description Addresses in the code: the new node must reach one of them. */
+            /** @description The addresses in the code. The new node must be able to reach one of them. */
             addresses: string[];
-            /** @description The code. Whoever has it can join one node until it expires. */
+            /** @description The code. Anyone who has it can join one node until it expires. */
             code: string;
             /**
              * Format: int64
-             * @description When it stops being good.
+             * @description The expiry time.
              */
             expires: number;
             /**
              * Format: uuid
-             * @description Its id, for revoking it.
+             * @description The invite ID, for revoking it.
              */
             id: string;
         };
-        /** @description A new password. Deliberately without Debug. */
+        /** @description A new password. */
         NewPassword: {
-            /** @description Whether the user must choose another one at the next sign-on. */
+            /** @description Whether the user must change the password at the next sign-in. */
             must_change?: boolean;
             /**
              * Format: password
@@ -7044,152 +7426,158 @@ export interface components {
              */
             password: string;
         };
-        /** @description Enabled or not. */
+        /** @description The new state of an account. */
         NewState: {
-            /** @description Why not; `disabled by an administrator` if missing. */
+            /** @description The reason for disabling the account. The default is `disabled by an administrator`. */
             because?: string;
-            /** @description Whether the account may be used. */
+            /** @description Whether the account is enabled. */
             enabled: boolean;
         };
-        /** @description A second factor that is being set up, shown once. */
+        /** @description The secret of a second factor that is being set up. It is shown only once. */
         NewTotpView: {
-            /** @description For typing into the telephone, in base32. */
+            /** @description The secret in Base32, for manual entry in the authenticator app. */
             secret: string;
-            /** @description For scanning. */
+            /** @description The URI to scan as a QR code. */
             uri: string;
         };
         /** @description Releases of one node. */
         NodeUpdate: {
-            /** @description Whether it is an appliance, which updates itself. */
+            /** @description Whether the node is an appliance, which updates itself. */
             appliance: boolean;
-            /** @description Its host name. */
+            /** @description The node's host name. */
             host: string;
-            /** @description The others, with their states in words. */
+            /** @description The other installed releases, with their states. */
             installed: components["schemas"]["InstalledRelease"][];
-            /** @description How its last update came out, in words; empty: there was none. */
+            /** @description The result of the node's last update; empty if there was none. */
             last: string;
             /**
              * Format: int64
-             * @description Its number.
+             * @description The node ID.
              */
             node: number;
-            /** @description How it is updated if it is no appliance, or why it says nothing. */
+            /** @description How to update the node if it is not an appliance, or why it reports nothing. */
             note: string;
-            /** @description Whether that one is on trial. */
+            /** @description Whether the running release is still on trial. */
             on_trial: boolean;
-            /** @description The release or program that runs; empty if it does not answer. */
+            /** @description The running release or server version; empty if the node is not responding. */
             running: string;
-            /** @description What it does at the moment, or why that did not work; empty: nothing. */
+            /** @description The node's current update activity, or the reason why it failed; empty if the node is idle. */
             work: string;
-            /** @description One that is tried at the next start; empty: none. */
+            /** @description The release that will be tried at the next start; empty if there is none. */
             written: string;
         };
-        /** @description Something in a file that was not taken. */
+        /** @description An entry that was not imported. */
         NotImported: {
-            /** @description Its subject, or the name of the contact; may be empty. */
+            /** @description The subject or the contact's name; may be empty. */
             what: string;
-            /** @description Why. */
+            /** @description The reason why the entry was rejected. */
             why: string;
         };
-        /** @description What was not done, and what the administrator should know. */
+        /** @description Steps that were not completed, and notes for the administrator. */
         NotesView: {
             /** @description One sentence or name each. */
             notes: string[];
         };
         /** @description An update that was uploaded or fetched. */
         OfferedUpdate: {
-            /** @description Why it cannot be used; empty: it can. */
+            /** @description The reason why the update is unusable; empty if it is usable. */
             problem: string;
             /**
              * Format: int64
-             * @description Bytes that are here.
+             * @description The number of bytes received.
              */
             received: number;
             /**
              * Format: int64
-             * @description Its size; missing where the server does not say.
+             * @description The total size; null if the web server did not report it.
              */
             size?: number | null;
-            /** @description Its version; empty until all of it is here and its signature was found good. */
+            /** @description The version; empty until the update is complete and its signature has been verified. */
             version: string;
         };
-        /** @description An archived message for reading. */
+        /** @description An archived message with its text. */
         OpenedMessage: {
-            /** @description Names of its attachments. */
+            /** @description The names of the attachments. */
             attachments: string[];
-            /** @description Its envelope. */
+            /** @description The envelope. */
             envelope: components["schemas"]["ArchivedMessage"];
-            /** @description The beginning of its text; HTML as plain text. */
+            /** @description The body text, truncated if it is long. HTML is converted to plain text. */
             text: string;
         };
-        /** @description An order to the cluster. */
+        /** @description A request to change the cluster. */
         OrderInput: {
-            /** @description Only say what it would do. */
+            /** @description Returns the plan without carrying it out. */
             dry_run?: boolean;
-            /** @description What. */
+            /** @description The command to run. */
             order: components["schemas"]["ClusterOrder"];
         };
-        /** @description How ordering certificates goes (ACME, RFC 8555). */
+        /** @description The status of ACME certificate orders (RFC 8555). */
         OrdersView: {
-            /** @description Whether certificates are ordered: an administrator has agreed to the terms of the authority. */
+            /**
+             * @description Whether ACME is enabled, which means that an administrator has accepted the CA's terms of
+             *     service.
+             */
             agreed: boolean;
-            /** @description Directory URL of the authority. */
+            /** @description The directory URL of the CA. */
             directory: string;
-            /** @description Names of nodes that no public authority certifies, and that are not ordered therefore. */
+            /** @description The node names that are omitted from orders because no public CA certifies them. */
             left_out: string[];
             /**
              * Format: int64
-             * @description When it is tried again after a failure, in milliseconds since the Unix epoch.
+             * @description The time of the next retry after a failure, in milliseconds since the Unix epoch.
              */
             next?: number | null;
             /** @description Why the last attempt failed; empty if it did not. */
             problem: string;
-            /** @description Where its terms of service can be read; empty until it was asked. */
+            /** @description The URL of the CA's terms of service; empty until the CA has been contacted. */
             terms: string;
         };
-        /** @description A calendar or an address book of somebody else. */
+        /** @description A calendar or address book that another account has shared. */
         OthersCalendarView: {
-            /** @description What may be done with it. */
+            /** @description The access level. */
             access: components["schemas"]["AccessLevel"];
-            /** @description Where programs find it (CalDAV, CardDAV). */
+            /** @description The CalDAV or CardDAV URL. */
             address: string;
-            /** @description Its id, which is unique among those of its owner. */
+            /** @description The collection ID, which is unique per owner. */
             id: string;
-            /** @description What is in it. */
+            /** @description The kind of objects in the collection. */
             kind: components["schemas"]["CalendarKind"];
-            /** @description What people call it. */
+            /** @description The display name. */
             name: string;
             /**
              * Format: int32
              * @description Number of events, tasks, notes or contacts in it.
              */
             objects: number;
-            /** @description Whose it is. */
+            /** @description The owner. */
             owner: components["schemas"]["ColleagueView"];
-            /** @description Whether programs show it. */
+            /** @description Whether the collection is shown in clients. */
             subscribed: boolean;
         };
-        /** @description A new application password of one's own. Deliberately without Debug. */
+        /** @description An app password to create for the caller. */
         OwnAppPasswordInput: {
             /** @description Code of the second factor, or a recovery code. */
             code?: string;
-            /** @description What to call it, such as the device. */
+            /** @description A name, such as that of the device. */
             name: string;
             /**
              * Format: password
              * @description Password of the account.
              */
             password: string;
-            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`. */
+            /**
+             * @description The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+             *     An empty list means all except `http`.
+             */
             services?: string[];
         };
-        /** @description A certificate of one's own. Deliberately without Debug. */
+        /** @description A certificate to register for the caller. */
         OwnCertificateInput: {
-            /** @description In PEM. */
+            /** @description The certificate in PEM format. */
             certificate: string;
             /** @description Code of the second factor, or a recovery code. */
             code?: string;
-            /** @description What to call it. */
+            /** @description A label for the certificate. */
             label?: string;
             /**
              * Format: password
@@ -7199,51 +7587,57 @@ export interface components {
         };
         /** @description The caller's certificates. */
         OwnCertificates: {
-            /** @description Whether mail programs are asked for certificates; otherwise nobody signs on with one. */
+            /** @description Whether mail clients are asked for a certificate. If not, users cannot sign in with one. */
             asked: boolean;
-            /** @description They. */
+            /** @description The registered certificates. */
             certificates: components["schemas"]["CertificateView"][];
         };
-        /** @description Old and new password. Deliberately without Debug. */
+        /** @description A request to change the caller's password. */
         OwnPassword: {
-            /** @description Code of the second factor, or a recovery code; asked for with `second_factor` when it is missing. */
+            /**
+             * @description A second-factor code or a recovery code. If one is required but missing, the error code is
+             *     `second_factor`.
+             */
             code?: string;
             /**
              * Format: password
-             * @description Password from now on.
+             * @description The new password.
              */
             new: string;
             /**
              * Format: password
-             * @description Password until now.
+             * @description The current password.
              */
             old: string;
         };
-        /** @description How it stands with the caller's password, for the form that changes it. */
+        /** @description The status of the caller's password, for the password change form. */
         OwnPasswordView: {
-            /** @description Whether it can be changed here. */
+            /** @description Whether the password can be changed here. */
             can_change: boolean;
             /**
              * Format: int64
-             * @description When it was set, in milliseconds since the Unix epoch, if that is known.
+             * @description When the password was set, in milliseconds since the Unix epoch, if known.
              */
             changed?: number | null;
             /**
              * Format: int64
-             * @description When it must be changed, in milliseconds since the Unix epoch, if ever.
+             * @description When the password expires, in milliseconds since the Unix epoch, if ever.
              */
             expires?: number | null;
-            /** @description Whether it lives in an external directory, which has rules of its own. */
+            /** @description Whether the password is stored in an external directory, which has its own policy. */
             in_directory: boolean;
-            /** @description What a new one must be like, a phrase each; empty where a directory decides. */
+            /**
+             * @description The requirements for a new password, one phrase each; empty if an external directory sets
+             *     them.
+             */
             rules: string[];
         };
         /**
-         * @description How users of a source change their passwords here.
+         * @description How the password changes of a source's users are sent to the directory.
          * @enum {string}
          */
         PasswordChangeName: "auto" | "ldap" | "kerberos" | "never";
-        /** @description What the address book shows of a person. */
+        /** @description A person's details in the address book. */
         PersonView: {
             /**
              * @description Company.
@@ -7266,7 +7660,7 @@ export interface components {
              */
             given_name: string;
             /**
-             * @description Telephone at home.
+             * @description Home telephone.
              * @default
              */
             home_phone: string;
@@ -7301,163 +7695,175 @@ export interface components {
              */
             title: string;
         };
-        /** @description A server to be asked. */
+        /** @description A server to poll with ETRN. */
         PickupInput: {
-            /** @description For people. */
+            /** @description A description for administrators. */
             description?: string;
-            /** @description Not asked at the moment. */
+            /** @description Whether polling is disabled. */
             disabled?: boolean;
-            /** @description Domains whose mail it sends then. */
+            /** @description The domains whose queued mail is requested. */
             domains: string[];
-            /** @description Name of the times in which it is asked; empty: always. */
+            /** @description The name of the time range in which the server is polled; empty for always. */
             during?: string;
             /**
              * Format: int32
-             * @description Minutes from one time to the next.
+             * @description The polling interval in minutes.
              */
             every?: number;
             /** @description The server. */
             server: components["schemas"]["RelayInput"];
         };
-        /** @description Where mail waits, and when it is asked for. */
+        /** @description A server that is polled with ETRN, and its schedule. */
         PickupView: {
-            /** @description For people. */
+            /** @description A description for administrators. */
             description: string;
-            /** @description Not asked at the moment. */
+            /** @description Whether polling is disabled. */
             disabled: boolean;
-            /** @description Domains whose mail it sends then. */
+            /** @description The domains whose queued mail is requested. */
             domains: string[];
-            /** @description Name of the times in which it is asked; empty: always. */
+            /** @description The name of the time range in which the server is polled; empty for always. */
             during: string;
             /**
              * Format: int32
-             * @description Minutes from one time to the next.
+             * @description The polling interval in minutes.
              */
             every: number;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The ID of the entry.
              */
             id: string;
             /** @description The server. */
             server: components["schemas"]["RelayView"];
         };
-        /** @description Where a place is. Holds no secret: the password of a share or the secret key of S3 is kept apart. */
+        /**
+         * @description The location of remote storage. It contains no secret: the share password or S3 secret key is
+         *     stored separately.
+         */
         PlaceLocation: {
             /** @enum {string} */
             kind: "folder";
-            /** @description Where the disk or share that it is on is mounted. While nothing is mounted there, the place is away. */
+            /**
+             * @description The mount point of the disk or share that holds the directory. The storage is
+             *     unavailable while nothing is mounted there.
+             */
             mount?: string | null;
-            /** @description Its whole path. */
+            /** @description The absolute path. */
             path: string;
         } | {
-            /** @description Name or address of the server. */
+            /** @description The host name or IP address of the server. */
             host: string;
             /** @enum {string} */
             kind: "smb";
-            /** @description A folder in it. */
+            /** @description A directory within the share. */
             path?: string;
             /**
              * Format: int32
-             * @description If not 445.
+             * @description The port, if it is not 445.
              */
             port?: number | null;
-            /** @description Name of the share. */
+            /** @description The name of the share. */
             share: string;
-            /** @description `name`, `DOMAIN\name` or `name@domain`. */
+            /** @description The user, as `name`, `DOMAIN\name` or `name@domain`. */
             user: string;
         } | {
-            /** @description The path that it exports. */
+            /** @description The exported path. */
             export: string;
             /**
              * Format: int32
-             * @description As which group; 65534 if left out.
+             * @description The group id for file access. The default is 65534.
              */
             gid?: number | null;
-            /** @description Name or address of the server. */
+            /** @description The host name or IP address of the server. */
             host: string;
             /** @enum {string} */
             kind: "nfs";
             /**
              * Format: int32
-             * @description Port of its mount service, likewise.
+             * @description The port of the mount service. By default, the server's port mapper is queried.
              */
             mount_port?: number | null;
-            /** @description A folder in it. */
+            /** @description A directory within the export. */
             path?: string;
             /**
              * Format: int32
-             * @description Port of NFS, if the server's port mapper is not to be asked.
+             * @description The NFS port. By default, the server's port mapper is queried.
              */
             port?: number | null;
             /**
              * Format: int32
-             * @description As which user files are read and written; 65534 (nobody) if left out.
+             * @description The user id for file access. The default is 65534 (nobody).
              */
             uid?: number | null;
         } | {
-            /** @description The public half of the key. */
+            /** @description The access key id. */
             access_key: string;
-            /** @description Name of the bucket. It must exist. */
+            /** @description The name of an existing bucket. */
             bucket: string;
-            /** @description `https://host[:port]`, without the bucket. */
+            /** @description The endpoint as `https://host[:port]`, without the bucket. */
             endpoint: string;
-            /** @description SHA-256 of the certificate to trust, if no known authority vouches for it. */
+            /**
+             * @description The SHA-256 fingerprint of the certificate to trust, if it is not issued by a trusted
+             *     CA.
+             */
             fingerprint?: string | null;
-            /** @description Whether the bucket is asked as `bucket.host` rather than `host/bucket`. */
+            /**
+             * @description Whether to use virtual-hosted-style URLs (`bucket.host`) instead of path-style URLs
+             *     (`host/bucket`).
+             */
             host_style?: boolean;
             /** @enum {string} */
             kind: "s3";
-            /** @description A folder in it. */
+            /** @description A folder (key prefix) within the bucket. */
             path?: string;
-            /** @description `us-east-1` if empty. */
+            /** @description The region. The default is `us-east-1`. */
             region?: string;
         };
-        /** @description What came of it. */
+        /** @description The result of a storage test. */
         PlaceTrial: {
-            /** @description Files and folders that lie there. */
+            /** @description The number of files and directories at the location. */
             entries: number;
-            /** @description SHA-256 of a certificate that is not believed. */
+            /** @description The SHA-256 fingerprint of an untrusted certificate. */
             fingerprint?: string | null;
-            /** @description What does not work; missing if all does. */
+            /** @description The error; null if the test passed. */
             problem?: string | null;
-            /** @description What to do about that. */
+            /** @description The suggested remedy. */
             remedy?: string | null;
         };
-        /** @description A place to try. */
+        /** @description A storage location to test. */
         PlaceTrialInput: {
-            /** @description Where it is. */
+            /** @description The location. */
             location: components["schemas"]["PlaceLocation"];
-            /** @description Password of the share, or secret key of S3. */
+            /** @description The password of the share, or the S3 secret key. */
             secret?: string;
-            /** @description Whether a small file is written there, read and removed. */
+            /** @description Whether to write, read back and delete a small test file. */
             writes?: boolean;
         };
-        /** @description Something that the cluster is about to do by itself. */
+        /** @description An action that the cluster is about to take automatically. */
         PlannedAction: {
-            /** @description What, such as `node 4 becomes a voter of the domain group`. */
+            /** @description The action, such as `node 4 becomes a voter of the domain group`. */
             action: string;
-            /** @description Why. */
+            /** @description The reason for the action. */
             reason: string;
         };
-        /** @description A source to try. */
+        /** @description A source to preview. */
         PreviewInput: components["schemas"]["SourceInput"] & {
             /**
              * Format: uuid
-             * @description The stored source whose password and mapping to use if none are given.
+             * @description The stored source whose password and mapping are used if none are given.
              */
             id?: string | null;
             mapping?: components["schemas"]["MappingInput"] | null;
         };
-        /** @description An error for the client: what happened and what to do about it. Never holds a secret. */
+        /** @description An error response that says what failed and what to do. It never contains a secret. */
         Problem: {
-            /** @description Stable short name, for programs. */
+            /** @description A stable, machine-readable error code. */
             code: string;
-            /** @description The field of the request that is to blame, where one is. */
+            /** @description The request field that caused the error, if any. */
             field?: string | null;
-            /** @description What happened, in words. */
+            /** @description A description of the error. */
             message: string;
-            /** @description What to do about it; may be empty. */
+            /** @description The suggested remedy; may be empty. */
             remedy: string;
             /**
              * Format: int32
@@ -7465,7 +7871,7 @@ export interface components {
              */
             status: number;
         };
-        /** @description The password and, where it is wanted, a code. Deliberately without Debug. */
+        /** @description The account password and, if required, a second-factor code. */
         Proof: {
             /** @description Code of the second factor, or a recovery code. */
             code?: string;
@@ -7476,85 +7882,98 @@ export interface components {
             password: string;
         };
         /**
-         * @description How the connection is protected.
+         * @description The TLS mode of the connection.
          * @enum {string}
          */
         Protection: "starttls" | "tls" | "none";
-        /** @description From where, for what and as whom somebody may act. */
+        /** @description The networks, services and users to which a proxy grant is restricted. */
         ProxyInput: {
-            /** @description As these users, and as members of these groups, nested ones too. Without any domains, too: as everybody. */
+            /**
+             * @description The users, and the groups whose direct or nested members, the account may act as. If
+             *     `domains` is also empty, it may act as any user.
+             */
             accounts?: string[];
-            /** @description As the users of these domains. */
+            /** @description The domains whose users the account may act as. */
             domains?: string[];
-            /** @description Networks, addresses and groups such as `@office`, with commas between; empty: from everywhere. */
+            /**
+             * @description Comma-separated networks, addresses and network groups such as `@office`; empty for all
+             *     networks.
+             */
             networks?: string;
-            /** @description `imap`, `pop3`, `smtp`, `ldap`; empty: all of them. */
+            /** @description The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them. */
             services?: string[];
         };
-        /** @description Somebody who may act as others. */
+        /** @description A user or group that may act as other users. */
         ProxyView: {
-            /** @description Their names in the same order; empty for one that was removed. */
+            /** @description The names of `accounts` in the same order; an empty string for a removed account. */
             account_names: string[];
-            /** @description As which users, and as members of which groups; without any domains, too: as everybody. */
+            /**
+             * @description The users, and the groups whose members, the account may act as. If `domains` is also empty,
+             *     it may act as any user.
+             */
             accounts: string[];
-            /** @description Their names in the same order; empty for one that was removed. */
+            /** @description The names of `domains` in the same order; an empty string for a removed domain. */
             domain_names: string[];
-            /** @description As the users of which domains. */
+            /** @description The domains whose users the account may act as. */
             domains: string[];
             /**
              * Format: uuid
-             * @description The user, or the group whose members may.
+             * @description The ID of the user, or of the group whose members have the right.
              */
             id: string;
             /** @description `user` or `group`. */
             kind: string;
-            /** @description Its name. */
+            /** @description The name of the user or group. */
             name: string;
-            /** @description From where, with commas between; empty: from everywhere. */
+            /** @description The allowed networks, separated by commas; empty for all networks. */
             networks: string;
-            /** @description For what: `imap`, `pop3`, `smtp`, `ldap`; empty: all of them. */
+            /** @description The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them. */
             services: string[];
         };
         /** @description The public folders of a domain. */
         PublicFoldersView: {
             /**
              * Format: uuid
-             * @description The user whose `folders` and `calendars` they are; missing until they are begun.
+             * @description The ID of the user whose `folders` and `calendars` are the public folders; null until they
+             *     are set up.
              */
             mailbox?: string | null;
         };
-        /** @description How a calendar is to be published. */
+        /** @description The publication settings to apply to a calendar. */
         PublicationInput: {
-            /** @description Only when its events take place. */
+            /** @description Whether only free/busy information is published. */
             busy_only: boolean;
         };
-        /** @description How a calendar is published. */
+        /** @description The publication settings of a calendar. */
         PublicationView: {
-            /** @description Whoever knows it reads the calendar. Missing in the lists of administrators. */
+            /**
+             * @description The URL, which gives read access to anyone who knows it. It is omitted when an administrator
+             *     lists calendars.
+             */
             address?: string | null;
-            /** @description Only when its events take place. */
+            /** @description Whether only free/busy information is published. */
             busy_only: boolean;
         };
         /** @description A message in the queue. */
         QueueEntry: {
             /**
              * Format: int64
-             * @description When it was accepted, in milliseconds since the Unix epoch.
+             * @description When the message was accepted, in milliseconds since the Unix epoch.
              */
             accepted: number;
             /**
              * Format: int64
-             * @description Not to be tried before.
+             * @description The earliest time of the next delivery attempt.
              */
             due: number;
             /**
              * Format: int64
-             * @description Its number.
+             * @description The queue ID.
              */
             id: number;
-            /** @description Recipients that it still has to reach. */
+            /** @description The recipients to whom delivery is pending. */
             recipients: components["schemas"]["QueueRecipient"][];
-            /** @description Sender; empty for reports. */
+            /** @description The envelope sender; empty for bounces and other DSNs. */
             sender: string;
             /**
              * Format: int32
@@ -7564,21 +7983,21 @@ export interface components {
         };
         /** @description A recipient of a message in the queue. */
         QueueRecipient: {
-            /** @description Where to. */
+            /** @description The recipient's address. */
             address: string;
             /**
              * Format: int32
-             * @description Attempts so far.
+             * @description The number of delivery attempts so far.
              */
             attempts: number;
-            /** @description What the next hop said last. */
+            /** @description The last response from the next hop. */
             last_error?: string | null;
         };
         /** @description One Raft group. */
         RaftGroup: {
             /**
              * Format: int64
-             * @description Last index that took effect.
+             * @description The last applied index.
              */
             applied: number;
             /**
@@ -7588,11 +8007,11 @@ export interface components {
             checkpoint: number;
             /** @description Whether a full disk prevents this replica from accepting writes. */
             disk_full: boolean;
-            /** @description Why it no longer acknowledges, if so. */
+            /** @description The reason why the replica has stopped acknowledging writes, if it has. */
             failed?: string | null;
             /**
              * Format: int64
-             * @description Its number.
+             * @description The group ID.
              */
             id: number;
             /**
@@ -7602,10 +8021,10 @@ export interface components {
             last_log: number;
             /**
              * Format: int64
-             * @description The node that leads it, where known.
+             * @description The leader node, if known.
              */
             leader?: number | null;
-            /** @description Its name. */
+            /** @description The group name. */
             name: string;
             /**
              * Format: int64
@@ -7613,100 +8032,102 @@ export interface components {
              */
             term: number;
         };
-        /** @description A backup that can be taken. */
+        /** @description A backup that is ready for download. */
         ReadyBackup: {
             /**
              * Format: uuid
-             * @description Its number in `/backups/{id}`: works once, within a minute, on the node that gave it.
+             * @description The ID for `/backups/{id}`. It is valid once, for one minute, on the node that issued it.
              */
             id: string;
         };
         /** @description Recovery codes, shown once. */
         RecoveryCodes: {
-            /** @description Each works once in place of a code. */
+            /** @description The codes. Each can be used once instead of a second-factor code. */
             recovery_codes: string[];
         };
         /** @description A relay host to be set. */
         RelayInput: {
             /**
-             * @description Authorities that its certificate may come from (PEM); empty: the system's.
+             * @description The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used.
              * @default
              */
             ca: string;
             /** @default null */
             dkim: components["schemas"]["DkimSignatures"] | null;
             /**
-             * @description Its name, which its certificate must have; empty: mail goes to the mail hosts of its domains.
+             * @description The host name, which the certificate must match. If empty, mail goes directly to the MX
+             *     hosts of the recipient domains.
              * @default
              */
             host: string;
             /**
-             * @description Its password; left out: as it is.
+             * @description The password. If omitted, the stored password is kept.
              * @default null
              */
             password: string | null;
             /**
              * Format: int32
-             * @description Its port; left out: 465 for `tls`, 587 with a sign-on, else 25.
+             * @description The port. The default is 465 for `tls`, 587 with authentication, and otherwise 25.
              * @default null
              */
             port: number | null;
             /**
-             * @description How the connection is protected.
+             * @description The TLS mode.
              * @default starttls
              */
             tls: components["schemas"]["Protection"];
             /**
-             * @description Name to sign on with; empty: nobody signs on.
+             * @description The user name for SMTP authentication; empty for no authentication.
              * @default
              */
             user: string;
         };
-        /** @description How a relay host answered. */
+        /** @description The result of a test connection to an SMTP server. */
         RelayTest: {
-            /** @description Why it would not take mail; empty: it does. */
+            /** @description The reason why the server would not accept mail; empty on success. */
             problem: string;
-            /** @description What both sides said, without passwords. */
+            /** @description The SMTP transcript, without passwords. */
             talk: string[];
         };
-        /** @description Whom a relay host is asked about. */
+        /** @description A relay host test. */
         RelayTestInput: {
             /**
              * Format: uuid
-             * @description Only the one for this domain's senders; left out: the one for all others.
+             * @description Tests the relay host for this domain's senders. If omitted, the default relay host is
+             *     tested.
              */
             domain?: string | null;
-            /** @description An address outside. It gets no mail. */
+            /** @description An external address. No mail is sent to it. */
             recipient: string;
         };
         /** @description A relay host, without its password. */
         RelayView: {
-            /** @description Authorities that its certificate may come from (PEM); empty: the system's. */
+            /** @description The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used. */
             ca: string;
             /** @description The DKIM signatures that are added to mail sent through this host. */
             dkim: components["schemas"]["DkimSignatures"];
-            /** @description Its name; empty: there is none. */
+            /** @description The host name; empty if no relay host is set. */
             host: string;
             /**
              * Format: int32
-             * @description Its port.
+             * @description The port.
              */
             port: number;
-            /** @description How the connection is protected. */
+            /** @description The TLS mode. */
             tls: components["schemas"]["Protection"];
-            /** @description Name to sign on with; empty: nobody signs on. */
+            /** @description The user name for SMTP authentication; empty for no authentication. */
             user: string;
         };
-        /** @description What a removal does beyond taking the account away. */
+        /** @description The effects of removing a user. */
         RemovalView: {
             /**
              * Format: int64
-             * @description Their size.
+             * @description The total size of the messages.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description Messages in the mailbox.
+             * @description The number of messages in the mailbox.
              */
             messages: number;
             /** @description Whether the account stays, disabled, because its external directory still has it. */
@@ -7715,344 +8136,368 @@ export interface components {
         };
         /** @description Where mail for an address goes, and why. */
         ResolutionView: {
-            /** @description Whether mail for it would be taken. */
+            /** @description Whether mail for the address would be accepted. */
             accepted: boolean;
             /** @description The address. */
             address: string;
             /** @description The limit that ended the resolution, if one did. */
             limit?: string | null;
-            /** @description Whether its domain is ours. */
+            /** @description Whether the domain is local. */
             local_domain: boolean;
-            /** @description Addresses on the way that were those of removed users whose mailboxes are kept. */
+            /** @description The addresses encountered that belonged to removed users with retained mailboxes. */
             removed_users: components["schemas"]["DeadTarget"][];
-            /** @description How that came about, in order. */
+            /** @description The resolution steps, in order. */
             steps: components["schemas"]["StepView"][];
-            /** @description Where the mail goes. */
+            /** @description The final delivery targets. */
             targets: components["schemas"]["TargetView"][];
         };
-        /** @description A room or a thing to make or to change. */
+        /** @description A room or a piece of equipment to create or update. */
         ResourceInput: components["schemas"]["AccountInput"] & {
-            /** @description Whether its managers decide what others ask for and what lies further ahead; else that is declined. */
+            /**
+             * @description Whether the managers decide on requests from other users or beyond the booking window.
+             *     Otherwise such requests are declined.
+             */
             ask_managers?: boolean | null;
-            /** @description Users and groups who book it if it is not open to all, in place of those until now that the caller sees. */
+            /**
+             * @description The users and groups who may book the resource if it is not open to all. They replace the
+             *     bookers that are visible to the caller.
+             */
             bookers?: string[] | null;
             /**
              * Format: int32
              * @description How many people a room holds.
              */
             capacity?: number | null;
-            /** @description Users and groups who look after it and get the mail for it, in place of those until now that the caller sees; missing: they stay. */
+            /**
+             * @description The users and groups who manage the resource and receive its mail. They replace the managers
+             *     that are visible to the caller. If omitted, the managers are unchanged.
+             */
             managers?: string[] | null;
-            /** @description Whether all colleagues book it; else only its managers and `bookers`. */
+            /** @description Whether all users may book the resource. Otherwise only its managers and `bookers` may. */
             open_to_all?: boolean | null;
-            /** @description Where it is. */
+            /** @description The location. */
             place?: string;
-            /** @description Whether it is a room; else it is equipment. */
+            /** @description True for a room, false for equipment. */
             room: boolean;
             /**
              * Format: int32
-             * @description Days from now on within which a booking must begin, up to 1,080. This and the next three stay as they are if missing.
+             * @description The booking window: the number of days from now within which a booking must start, up to
+             *     1,080. This field, `open_to_all`, `bookers` and `ask_managers` are unchanged if omitted.
              */
             window_days?: number | null;
         };
         /** @description A page of resources. */
         ResourcePage: {
-            /** @description The page. */
+            /** @description The resources on this page. */
             items: components["schemas"]["ResourceView"][];
-            /** @description How many there are in all. */
+            /** @description The total number of resources. */
             total: number;
         };
-        /** @description A room or a thing. */
+        /** @description A room or a piece of equipment. */
         ResourceView: components["schemas"]["AccountView"] & {
-            /** @description Whether its managers decide what others ask for and what lies further ahead; else that is declined. */
+            /**
+             * @description Whether the managers decide on requests from other users or beyond the booking window.
+             *     Otherwise such requests are declined.
+             */
             ask_managers: boolean;
-            /** @description Their names, in the same order. */
+            /** @description The names of `bookers`, in the same order. */
             booker_names: string[];
-            /** @description Users and groups who book it, as far as the caller sees them. */
+            /** @description The users and groups who may book the resource, as far as they are visible to the caller. */
             bookers: string[];
             /**
              * Format: int32
              * @description How many people a room holds.
              */
             capacity?: number | null;
-            /** @description Their names, in the same order. */
+            /** @description The names of `managers`, in the same order. */
             manager_names: string[];
-            /** @description Users and groups who look after it and get the mail for it, as far as the caller sees them. */
+            /**
+             * @description The users and groups who manage the resource and receive its mail, as far as they are
+             *     visible to the caller.
+             */
             managers: string[];
-            /** @description Whether all colleagues book it; else only its managers and `bookers`. */
+            /** @description Whether all users may book the resource. Otherwise only its managers and `bookers` may. */
             open_to_all: boolean;
-            /** @description Where it is. */
+            /** @description The location. */
             place: string;
-            /** @description Whether it is a room; else it is equipment. */
+            /** @description True for a room, false for equipment. */
             room: boolean;
             /**
              * Format: int32
-             * @description Days from now on within which a booking must begin.
+             * @description The booking window: the number of days from now within which a booking must start.
              */
             window_days: number;
         };
-        /** @description A restore. */
+        /** @description A restore job. */
         Restore: {
             /**
              * Format: int64
-             * @description When it was asked for.
+             * @description When the restore was requested.
              */
             asked: number;
             /**
              * Format: int64
-             * @description Time of the restore point, in milliseconds since 1970.
+             * @description The time of the restore point, in milliseconds since the Unix epoch.
              */
             at: number;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The id of the restore.
              */
             id: string;
-            /** @description What was asked for. */
+            /** @description The request. */
             order: components["schemas"]["RestoreOrder"];
             preview?: components["schemas"]["RestoreReport"] | null;
             report?: components["schemas"]["RestoreReport"] | null;
-            /** @description How far it is. */
+            /** @description The current state. */
             state: components["schemas"]["RestoreState"];
-            /** @description The same in words. */
+            /** @description A description of the request. */
             what: string;
         };
-        /** @description What would happen to one item. */
+        /** @description The change that a restore would make to one item. */
         RestoreChange: {
-            /** @description What. */
+            /** @description The action. */
             deed: components["schemas"]["RestoreDeed"];
-            /** @description To which. */
+            /** @description The affected item. */
             item: components["schemas"]["SavedItem"];
         };
-        /** @description A page of what would happen in one folder. */
+        /** @description A page of the changes that a restore would make in one folder. */
         RestoreChanges: {
-            /** @description This page. */
+            /** @description The changes on this page. */
             items: components["schemas"]["RestoreChange"][];
-            /** @description How many there are in all. */
+            /** @description The total number of changes. */
             total: number;
         };
-        /** @description Messages, events and contacts, by what becomes of them. */
+        /** @description The numbers of messages, events and contacts, by outcome. */
         RestoreCounts: {
             /**
              * Format: int64
-             * @description Brought back.
+             * @description Items that are restored.
              */
             added: number;
             /**
              * Format: int64
-             * @description Bytes of what is brought back.
+             * @description The size of the restored items in bytes.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description Messages that get their flags of then; events and contacts that get their text of then.
+             * @description Messages whose flags are reverted, and events and contacts whose content is reverted.
              */
             changed: number;
             /**
              * Format: int64
-             * @description New folders.
+             * @description Folders that are created.
              */
             folders: number;
             /**
              * Format: int64
-             * @description Damaged in the backup.
+             * @description Items that are damaged in the backup.
              */
             lost: number;
             /**
              * Format: int64
-             * @description Gone to the bin.
+             * @description Items that are moved to recoverable items.
              */
             removed: number;
             /**
              * Format: int64
-             * @description There already, and left alone.
+             * @description Items that already exist and are left unchanged.
              */
             same: number;
         };
         /**
-         * @description What happens to an item.
+         * @description What a restore does with an item.
          * @enum {string}
          */
         RestoreDeed: "add" | "change" | "remove";
-        /** @description What would happen in one folder. */
+        /** @description The changes that a restore would make in one folder. */
         RestoreLine: {
-            /** @description Whose mailbox changes. */
+            /** @description The address of the destination mailbox. */
             address: string;
-            /** @description How much. */
+            /** @description The numbers of affected items. */
             counts: components["schemas"]["RestoreCounts"];
-            /** @description What is in it. */
+            /** @description The type of items in the folder. */
             kind: components["schemas"]["SavedFolderKind"];
             /**
              * Format: uuid
              * @description The mailbox in the restore point.
              */
             mailbox: string;
-            /** @description What people call it. */
+            /** @description The display name of the folder. */
             name: string;
-            /** @description Path of the folder there. */
+            /** @description The path of the folder in the destination mailbox. */
             path: string;
         };
-        /** @description Restores. */
+        /** @description A list of restores. */
         RestoreList: {
-            /** @description The newest first. */
+            /** @description The restores, newest first. */
             items: components["schemas"]["Restore"][];
         };
-        /** @description What is to come back, and where. */
+        /** @description What to restore, and where. */
         RestoreOrder: {
-            /** @description All mailboxes of this domain, as it was called then. Either this or `mailbox`. */
+            /**
+             * @description Restore all mailboxes of this domain, named as it was at the time of the backup. Specify
+             *     either this or `mailbox`.
+             */
             domain?: string | null;
-            /** @description Only the folder with this path, and those below it. */
+            /** @description Restore only the folder with this path and its subfolders. */
             folder?: string | null;
-            /** @description Only the items of that folder that have these numbers. */
+            /** @description Restore only the items with these numbers from that folder. */
             items?: number[];
             /**
              * Format: uuid
-             * @description This mailbox.
+             * @description Restore this mailbox.
              */
             mailbox?: string | null;
             /**
              * Format: uuid
-             * @description The plan that has the restore point.
+             * @description The backup plan that the restore point belongs to.
              */
             plan: string;
             /**
              * Format: int64
-             * @description The restore point.
+             * @description The id of the restore point.
              */
             point: number;
             /**
              * Format: uuid
-             * @description Into the mailbox of this account instead of the one that it came from.
+             * @description Restore into the mailbox of this account instead of the original mailbox.
              */
             to?: string | null;
-            /** @description Name of the folder for `beside`, instead of `Restored <date>`. */
+            /** @description The folder name for `beside`, instead of `Restored <date>`. */
             under?: string | null;
-            /** @description What becomes of what is there. */
+            /** @description How existing items are treated. */
             way?: components["schemas"]["RestoreWay"];
         };
-        /** @description A restore point in short. */
+        /** @description Summary of a restore point. */
         RestorePoint: {
             /**
              * Format: int64
-             * @description When it was begun, in milliseconds since 1970.
+             * @description When the backup started, in milliseconds since the Unix epoch.
              */
             at: number;
             /**
              * Format: int64
-             * @description Bytes of those.
+             * @description Their total size in bytes.
              */
             bytes: number;
-            /** @description Whether everything could be read. If not, some mailboxes are as in the point before, or lack a message. */
+            /**
+             * @description Whether all data could be read. If not, some mailboxes are carried over from the previous
+             *     restore point or lack a message.
+             */
             complete: boolean;
             /**
              * Format: int64
-             * @description Its number; a later one has a higher one.
+             * @description The id of the restore point. Later restore points have higher ids.
              */
             id: number;
             /**
              * Format: int64
-             * @description Mailboxes in it.
+             * @description The number of mailboxes.
              */
             mailboxes: number;
             /**
              * Format: int64
-             * @description Messages, events and contacts in them.
+             * @description The number of messages, events and contacts.
              */
             messages: number;
         };
         /** @description The restore points of a plan. */
         RestorePoints: {
-            /** @description The newest first. */
+            /** @description The restore points, newest first. */
             items: components["schemas"]["RestorePoint"][];
         };
-        /** @description What a restore would do, or has done. */
+        /** @description The changes that a restore would make or has made. */
         RestoreReport: {
-            /** @description All together. */
+            /** @description The totals. */
             counts: components["schemas"]["RestoreCounts"];
             /**
              * Format: int32
-             * @description Those of them that are done.
+             * @description The number of mailboxes that have been processed.
              */
             done: number;
-            /** @description Why it failed. */
+            /** @description Why the restore failed. */
             error?: string | null;
-            /** @description Of a preview: the folders in which something would change. */
+            /** @description In a preview, the folders that would change. */
             lines: components["schemas"]["RestoreLine"][];
             /**
              * Format: int32
-             * @description Mailboxes that it is about.
+             * @description The number of selected mailboxes.
              */
             mailboxes: number;
             /**
              * Format: int64
-             * @description Such folders for which there was no room in the list.
+             * @description The number of further folders that did not fit into `lines`.
              */
             more_lines: number;
             /**
              * Format: int64
-             * @description Problems for which there was no room in the list; the log of warnings has them.
+             * @description The number of further problems that did not fit into `problems`. They are written to the
+             *     warning log.
              */
             more_problems: number;
-            /** @description What does not come back, and why. */
+            /** @description What cannot be restored, and why. */
             problems: string[];
-            /** @description Why it does not get on at the moment; it is tried again by itself. */
+            /** @description Why the restore is currently stalled. It is retried automatically. */
             waiting?: string | null;
         };
         /**
-         * @description How far a restore is.
+         * @description The state of a restore.
          * @enum {string}
          */
         RestoreState: "previewing" | "ready" | "running" | "done" | "incomplete" | "failed" | "cancelled";
         /**
-         * @description What becomes of what is there.
+         * @description How existing items are treated.
          * @enum {string}
          */
         RestoreWay: "beside" | "missing" | "replace";
-        /** @description A release that starts now. */
+        /** @description The release that the node is now starting. */
         Reverted: {
-            /** @description Its version. */
+            /** @description The version of the release. */
             version: string;
         };
         /**
-         * @description What an account may administer.
+         * @description The administrative rights of an account.
          * @enum {string}
          */
         RightsName: "none" | "own_domain" | "read_only" | "full";
-        /** @description What came of changing the machine's password. */
+        /** @description The result of changing the machine account's password. */
         RotatedView: {
             /**
              * Format: int32
-             * @description Version of the key from now on.
+             * @description The new key version.
              */
             after: number;
             /**
              * Format: int32
-             * @description Version of the key until now.
+             * @description The previous key version.
              */
             before: number;
             /**
              * Format: int64
-             * @description Until when tickets with the former key are taken, in milliseconds since 1970.
+             * @description The time until which tickets for the previous key are accepted, in milliseconds since the
+             *     Unix epoch.
              */
             overlap_until: number;
         };
-        /** @description Which nodes are to be updated. */
+        /** @description The nodes to update. */
         RoundInput: {
-            /** @description Their numbers; empty: all appliances. */
+            /** @description The node IDs; empty for all appliances. */
             nodes?: number[];
         };
         /**
-         * @description How far a round is.
+         * @description The state of a rolling update.
          * @enum {string}
          */
         RoundState: "running" | "done" | "stopped";
         /**
-         * @description What a line is of.
+         * @description The kind of account in a row.
          * @enum {string}
          */
         RowKind: "user" | "group" | "alias";
         /**
-         * @description What becomes of a line.
+         * @description The import status of a row.
          * @enum {string}
          */
         RowState: "new" | "made" | "exists" | "bad";
@@ -8060,248 +8505,258 @@ export interface components {
         SavedFolder: {
             /**
              * Format: int64
-             * @description Their bytes.
+             * @description Their total size in bytes.
              */
             bytes: number;
             /**
              * Format: int64
-             * @description How many.
+             * @description The number of items.
              */
             items: number;
-            /** @description What is in it. */
+            /** @description The type of items in the folder. */
             kind: components["schemas"]["SavedFolderKind"];
-            /** @description What people call it. */
+            /** @description The display name. */
             name: string;
-            /** @description What names it in requests. */
+            /** @description The path that identifies the folder in requests. */
             path: string;
         };
         /**
-         * @description What is in a folder.
+         * @description The type of items in a folder.
          * @enum {string}
          */
         SavedFolderKind: "mail" | "calendar" | "tasks" | "contacts" | "notes";
         /** @description The folders of a mailbox in a restore point. */
         SavedFolders: {
-            /** @description Those of mail first. */
+            /** @description The folders, with mail folders first. */
             items: components["schemas"]["SavedFolder"][];
         };
         /** @description An item with its folder. */
         SavedHit: {
-            /** @description What people call it. */
+            /** @description The display name of the folder. */
             folder: string;
             /** @description The item. */
             item: components["schemas"]["SavedItem"];
-            /** @description Path of the folder. */
+            /** @description The path of the folder. */
             path: string;
         };
         /** @description A message, event or contact. */
         SavedItem: {
-            /** @description Sender of a message. */
+            /** @description The sender of a message. */
             from: string;
             /**
              * Format: int32
-             * @description Its number in its folder.
+             * @description The item's number (UID) in its folder.
              */
             number: number;
             /**
              * Format: int64
-             * @description When it came or was stored, in milliseconds since 1970.
+             * @description When the item was received or stored, in milliseconds since the Unix epoch.
              */
             received: number;
             /**
              * Format: int32
-             * @description Its bytes.
+             * @description The size in bytes.
              */
             size: number;
-            /** @description Subject of a message, title of an event or name of a contact. */
+            /** @description The subject of a message, title of an event or name of a contact. */
             subject: string;
         };
-        /** @description A page of items: by folder, the newest first. */
+        /** @description A page of items, grouped by folder, newest first. */
         SavedItems: {
-            /** @description This page. */
+            /** @description The items on this page. */
             items: components["schemas"]["SavedHit"][];
-            /** @description How many there are in all. */
+            /** @description The total number of matching items. */
             total: number;
         };
         /** @description A mailbox in a restore point. */
         SavedMailbox: {
-            /** @description Its address then, or else its name. */
+            /** @description The address at the time of the backup, or the name if there was no address. */
             address: string;
             /**
              * Format: int64
-             * @description Bytes of those.
+             * @description Their total size in bytes.
              */
             bytes: number;
-            /** @description Its domain. */
+            /** @description The domain name. */
             domain: string;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The mailbox id.
              */
             id: string;
             /**
              * Format: int64
-             * @description Messages, events and contacts in it.
+             * @description The number of messages, events and contacts.
              */
             messages: number;
-            /** @description The name of its owner. */
+            /** @description The owner's name. */
             name: string;
-            /** @description It is not there any more: it can only go into another one. */
+            /** @description Whether the mailbox has been deleted. It can then be restored only into another mailbox. */
             removed: boolean;
         };
-        /** @description A page of the mailboxes of a restore point. */
+        /** @description A page of the mailboxes in a restore point. */
         SavedMailboxes: {
             /**
              * Format: int64
-             * @description Time of the point, in milliseconds since 1970.
+             * @description The time of the restore point, in milliseconds since the Unix epoch.
              */
             at: number;
-            /** @description All domains that have mailboxes in the point. */
+            /** @description All domains that have mailboxes in the restore point. */
             domains: string[];
-            /** @description This page. */
+            /** @description The mailboxes on this page. */
             items: components["schemas"]["SavedMailbox"][];
-            /** @description How many there are in all. */
+            /** @description The total number of matching mailboxes. */
             total: number;
         };
-        /** @description A script. */
+        /** @description A Sieve script. */
         ScriptText: {
-            /** @description Sieve (RFC 5228); empty: there is none. */
+            /** @description The Sieve source (RFC 5228); empty for no script. */
             text: string;
         };
-        /** @description Who gets the right to search. */
+        /** @description A grant of the right to search the archive. */
         SearcherInput: {
-            /** @description Only mail of these domains, by name; empty: of all. */
+            /** @description The names of the domains whose mail the user may search; empty for all domains. */
             domains?: string[];
             /** @description Login name or address. */
             user: string;
         };
-        /** @description Somebody who may search the archive. */
+        /** @description A user who may search the archive. */
         SearcherView: {
-            /** @description Only mail of these domains; empty: of all. */
+            /** @description The domains whose mail the user may search; empty for all domains. */
             domains: string[];
             /**
              * Format: uuid
-             * @description The user.
+             * @description The user ID.
              */
             id: string;
-            /** @description Name and domain. */
+            /** @description The user's name and domain. */
             user: string;
         };
-        /** @description Addresses, domains with all below them, networks, and groups of networks (`@name`). */
+        /**
+         * @description An allow list and a block list. Entries are addresses, domains (including their subdomains),
+         *     networks and network groups (`@name`).
+         */
         SenderList: {
             /**
-             * @description Always taken, if it is proven to come from there.
+             * @description Senders whose mail is always accepted, provided that it is authenticated as coming from
+             *     them.
              * @default []
              */
             allow: string[];
             /**
-             * @description Never taken.
+             * @description Senders whose mail is never accepted.
              * @default []
              */
             block: string[];
         };
         /**
-         * @description Who may write to the addresses of a group.
+         * @description The senders who may send mail to a group.
          * @enum {string}
          */
         Senders: "anyone" | "inside" | "members" | "some" | "directory";
         /** @description A new value. */
         SettingInput: {
-            /** @description The value; `null` goes back to the default. */
+            /** @description The value; `null` restores the default. */
             value?: unknown;
         };
         /** @description A setting. */
         SettingView: {
-            /** @description All values of a choice; empty for others. */
+            /** @description The allowed values of a choice; empty for other kinds. */
             choices: string[];
-            /** @description Default. */
+            /** @description The default value. */
             default: unknown;
-            /** @description What it does, with its unit. */
+            /** @description A description, including the unit. */
             description: string;
             /** @description `bool`, `integer`, `text`, `choice`, `hosts`, `domain_addresses` or `networks`. */
             kind: string;
             /**
              * Format: int64
-             * @description Largest value of an integer, longest text in bytes.
+             * @description The maximum value of an integer, or the maximum length of a text in bytes.
              */
             max?: number | null;
             /**
              * Format: int64
-             * @description Smallest value of an integer.
+             * @description The minimum value of an integer.
              */
             min?: number | null;
-            /** @description Its name. */
+            /** @description The setting's name. */
             name: string;
-            /** @description Value now. */
+            /** @description The current value. */
             value: unknown;
         };
-        /** @description How far the set-up is. This part of the program only runs once it is done. */
+        /** @description The set-up status. This API runs only after the set-up is complete. */
         SetupDone: {
-            /** @description Where to sign on. */
+            /** @description The URL of the sign-in page. */
             address: string;
             /** @description Always `done`. */
             stage: string;
         };
-        /** @description With whom something is shared. */
+        /** @description A share to grant. */
         ShareInput: {
-            /** @description What may be done. */
+            /** @description The access level. */
             access: components["schemas"]["AccessLevel"];
-            /** @description Address, name or id of a user or a group that the address book shows; `@domain` for all of a domain; `anyone`. */
+            /**
+             * @description The address, name or ID of a user or group in the address book, `@domain` for all users of a
+             *     domain, or `anyone`.
+             */
             who: string;
         };
-        /** @description Who sees something. */
+        /** @description A share of a folder. */
         ShareView: {
-            /** @description What may be done. */
+            /** @description The access level. */
             access: components["schemas"]["AccessLevel"];
             /** @description The user or group. */
             who: components["schemas"]["ColleagueView"];
         };
-        /** @description A shared mailbox to make. */
+        /** @description A shared mailbox to create. */
         SharedMailboxInput: components["schemas"]["AccountInput"] & {
-            /** @description Users and groups who open it and send as it, by address, name or id. */
+            /** @description The users and groups who can open the mailbox and send as it, by address, name or ID. */
             members?: string[];
         };
         /** @description A page of shared mailboxes. */
         SharedMailboxPage: {
-            /** @description The page. */
+            /** @description The shared mailboxes on this page. */
             items: components["schemas"]["SharedMailboxView"][];
-            /** @description How many there are in all. */
+            /** @description The total number of shared mailboxes. */
             total: number;
         };
-        /** @description A shared mailbox. It is changed and removed as the user of this id. */
+        /** @description A shared mailbox. It is updated and removed through the user with the same ID. */
         SharedMailboxView: components["schemas"]["AccountView"] & {
-            /** @description Members that were named here. */
+            /** @description The members that were added locally. */
             members: components["schemas"]["ColleagueView"][];
-            /** @description Members that its directory names. */
+            /** @description The members that come from the external directory. */
             members_of_directory: components["schemas"]["ColleagueView"][];
         };
-        /** @description A certificate that a controller shows. */
+        /** @description A certificate that a controller presents. */
         ShownCertificate: {
-            /** @description Whether it is that of an authority. */
+            /** @description Whether it is a CA certificate. */
             authority: boolean;
             /** @description SHA-256, in hexadecimal with colons. */
             fingerprint: string;
-            /** @description Who signed it. */
+            /** @description The issuer. */
             issuer: string;
             /**
              * Format: int64
-             * @description End of its validity, in milliseconds since 1970.
+             * @description The expiry time, in milliseconds since the Unix epoch.
              */
             not_after: number;
-            /** @description The certificate, to be given as `ca`. */
+            /** @description The certificate in PEM format, to be passed as `ca`. */
             pem: string;
-            /** @description Whose it is. */
+            /** @description The subject. */
             subject: string;
         };
-        /** @description Name and password. Deliberately without Debug. */
+        /** @description A sign-in request. */
         SignOn: {
-            /** @description Code of the second factor, or a recovery code; asked for with `second_factor` when it is missing. */
+            /**
+             * @description A second-factor code or a recovery code. If one is required but missing, the error code is
+             *     `second_factor`.
+             */
             code?: string;
             /** @description Login name, address, or `DOMAIN\name`. */
             name: string;
             /**
              * Format: password
-             * @description Changes the password to this one in the same step. Asked for with `password_expired`: then there is no other way to a session.
+             * @description A new password to set while signing in. It is required after the error `password_expired`.
              */
             new_password?: string;
             /**
@@ -8310,204 +8765,229 @@ export interface components {
              */
             password: string;
             /**
-             * @description Whether others use this computer: then the session ends with the browser, and after a quarter of an hour without a key or a
-             *     click. With `false` it outlasts the browser; without a word it ends with it.
+             * @description Whether this is a public computer. If true, the session ends when the browser closes or
+             *     after 15 minutes of inactivity. If false, it survives a browser restart. If omitted, it ends
+             *     when the browser closes.
              */
             public?: boolean | null;
         };
-        /** @description How a user's mail is sorted. */
+        /** @description A user's mail rules. */
         SortingView: {
-            /** @description Name of a script in use that the pages did not write, or that was changed by hand; empty: there is none. */
+            /**
+             * @description The name of the active script if the web UI did not generate it or it was edited by hand;
+             *     otherwise empty.
+             */
             by_hand: string;
-            /** @description Rules and out-of-office reply; empty if a script that somebody wrote by hand is in use. */
+            /** @description The rules and the out-of-office reply; empty if a hand-written script is active. */
             rules: components["schemas"]["UserRules"];
-            /** @description Its text. */
+            /** @description The text of that script. */
             text: string;
         };
-        /** @description One entry of a directory, and what becomes of it. */
+        /** @description A directory entry and how it would be mapped. */
         SourceEntryPreview: {
             account?: components["schemas"]["SourcePreviewEntry"] | null;
             /** @description Addresses besides the name. */
             addresses: string[];
             /** @description Distinguished name. */
             dn: string;
-            /** @description The fields with what the entry has for them. */
+            /** @description The fields with the entry's values. */
             fields: components["schemas"]["SourceFieldPreview"][];
-            /** @description What it is known by; empty if it is not mapped. */
+            /** @description The key that identifies the entry; empty if it is not mapped. */
             key: string;
-            /** @description Names to sign on with. */
+            /** @description The login names. */
             login_names: string[];
             /** @description Direct members that a group lists. */
             members: number;
             /** @description Kerberos principals. */
             principals: string[];
-            /** @description What stands out, one sentence each. */
+            /** @description Warnings, one sentence each. */
             warnings: string[];
         };
         /** @description A field of an entry. */
         SourceFieldPreview: {
-            /** @description Attributes or rules that are looked at. */
+            /** @description The attributes or rules that are consulted. */
             attributes: string[];
             /** @description Name of the field. */
             field: string;
-            /** @description What the entry has, the first few values. */
+            /** @description The first few values in the entry. */
             values: string[];
         };
-        /** @description Something that was understood of a directory. */
+        /** @description A feature that was recognised in a directory. */
         SourceFinding: {
-            /** @description How many entries are like that. */
+            /** @description The number of entries with this feature. */
             count: number;
-            /** @description What, in a few words. */
+            /** @description A short description. */
             what: string;
         };
-        /** @description A source to make, change or try. Deliberately without Debug. */
+        /** @description A source to create, update or preview. */
         SourceInput: {
-            /** @description Where to search; empty: everywhere. */
+            /** @description The search base; empty for the whole directory. */
             base?: string;
             /** @description Account to bind with: DN, `user@domain` or `DOMAIN\user`. */
             bind_name: string;
             /**
              * Format: password
-             * @description Its password; missing keeps the stored one, unless the password would go to another server.
+             * @description The bind password. If omitted, the stored password is kept, unless it would be sent to a
+             *     different server.
              */
             bind_password?: string | null;
-            /** @description Certificate authorities (PEM); empty: the system's. */
+            /** @description The trusted CAs (PEM). If empty, the system's CAs are used. */
             ca?: string;
-            /** @description Controllers as `host` or `host:port`; empty: found by SRV records. */
+            /**
+             * @description The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+             *     through SRV records.
+             */
             controllers?: string[];
             /** @description Name of the directory's domain, such as `ad.example.test`. */
             directory_domain: string;
             /**
              * Format: uuid
-             * @description Mail domain that it is mapped into; the primary one if missing.
+             * @description The mail domain into which accounts are mapped. The default is the primary domain.
              */
             domain?: string | null;
-            /** @description Whether it is read at all; yes if missing. */
+            /** @description Whether the source is synchronised. The default is true. */
             enabled?: boolean;
-            /** @description Its kind; cannot be changed later. */
+            /** @description The kind of directory. It cannot be changed later. */
             kind?: components["schemas"]["KindName"];
             /** @description Name for administrators. */
             name?: string;
             /**
              * Format: int32
-             * @description Accounts that may disappear in one sync before the administrator is asked, in percent.
+             * @description The percentage of accounts that may disappear in one sync without an administrator's
+             *     confirmation.
              */
             removal_threshold_percent?: number;
-            /** @description Protection. */
+            /** @description The TLS mode. */
             tls?: components["schemas"]["TlsName"];
-            /** @description LDAP filter that users must match; empty: all. */
+            /** @description An LDAP filter that users must match; empty for all users. */
             user_filter?: string;
         };
-        /** @description What a source would bring. */
+        /** @description The accounts that a source would provide. */
         SourcePreview: {
             /** @description Contacts. */
             contacts: number;
-            /** @description The controller that answered. */
+            /** @description The domain controller that responded. */
             controller: string;
             /** @description Groups. */
             groups: number;
             /** @description Rooms and equipment. */
             resources: number;
-            /** @description At most [`SourcePreview::SAMPLE`] of them. */
+            /** @description A sample of at most 50 accounts. */
             sample: components["schemas"]["SourcePreviewEntry"][];
-            /** @description What was understood besides: shared mailboxes, hidden people, lists for some senders only. */
+            /**
+             * @description Other features that were recognised: shared mailboxes, hidden users and lists with sender
+             *     restrictions.
+             */
             understood: components["schemas"]["SourceFinding"][];
             /** @description Users that would be mapped. */
             users: number;
-            /** @description What stands out, one sentence each. */
+            /** @description Warnings, one sentence each. */
             warnings: string[];
         };
-        /** @description One account that a source would bring. */
+        /** @description An account that a source would provide. */
         SourcePreviewEntry: {
-            /** @description How it is shown. */
+            /** @description The display name. */
             display_name: string;
             /** @description `user`, `group`, `resource` or `contact`. */
             kind: string;
-            /** @description Its address. */
+            /** @description The primary address. */
             mail: string;
             /** @description Login name or group name. */
             name: string;
-            /** @description Empty when enabled, else why it would be disabled. */
+            /** @description The reason why the account would be disabled; empty if it would be enabled. */
             state: string;
         };
-        /** @description What a reading of a source did. */
+        /** @description The result of synchronising a source. */
         SourceReport: {
-            /** @description Accounts made or changed. */
+            /** @description The number of accounts created or updated. */
             changed: number;
-            /** @description Accounts disabled because they are gone or disabled there. */
+            /** @description The number of accounts disabled because they were deleted or disabled in the directory. */
             disabled: number;
-            /** @description What the administrator should know, one sentence each. */
+            /** @description Notes for the administrator, one sentence each. */
             notes: string[];
-            /** @description Accounts that are gone and more than the threshold allows: they stay until that is confirmed. 0: none. */
+            /**
+             * @description The number of removals that were withheld because they exceed the threshold. The accounts
+             *     stay until the removals are confirmed.
+             */
             withheld: number;
         };
-        /** @description A source. Its password is never shown. */
+        /** @description A source. Its password is never returned. */
         SourceView: {
-            /** @description Accounts that come from it. */
+            /** @description The number of accounts from this source. */
             accounts: number;
-            /** @description Where to search; empty: everywhere. */
+            /** @description The search base; empty for the whole directory. */
             base: string;
             /** @description Account to bind with. */
             bind_name: string;
-            /** @description Certificate authorities (PEM); empty: the system's. */
+            /** @description The trusted CAs (PEM). If empty, the system's CAs are used. */
             ca: string;
-            /** @description Controllers as `host` or `host:port`; empty: found by SRV records. */
+            /**
+             * @description The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+             *     through SRV records.
+             */
             controllers: string[];
             /** @description Name of the directory's domain. */
             directory_domain: string;
             /**
              * Format: uuid
-             * @description Mail domain that it is mapped into.
+             * @description The mail domain into which accounts are mapped.
              */
             domain: string;
-            /** @description Whether it is read at all. */
+            /** @description Whether the source is synchronised. */
             enabled: boolean;
-            /** @description How changes are found: `dirsync`, `usn_changed` or `modify_timestamp`; empty: it is read whole each time. */
+            /**
+             * @description The change tracking method: `dirsync`, `usn_changed` or `modify_timestamp`. It is empty if
+             *     every sync is a full sync.
+             */
             follows: string;
             /** @description Whether a password is stored. */
             has_password: boolean;
             /**
              * Format: uuid
-             * @description Its id.
+             * @description The source ID.
              */
             id: string;
-            /** @description Its kind. */
+            /** @description The kind of directory. */
             kind: components["schemas"]["KindName"];
             /** @description Name for administrators. */
             name: string;
-            /** @description Last problem in words; empty when all is well. */
+            /** @description The last error; empty if there is none. */
             problem: string;
-            /** @description Whether it has been read completely at least once. */
+            /** @description Whether at least one full sync has completed. */
             read: boolean;
             /**
              * Format: int32
-             * @description Accounts that may disappear in one sync before the administrator is asked, in percent.
+             * @description The percentage of accounts that may disappear in one sync without an administrator's
+             *     confirmation.
              */
             removal_threshold_percent: number;
-            /** @description Protection. */
+            /** @description The TLS mode. */
             tls: components["schemas"]["TlsName"];
-            /** @description LDAP filter that users must match; empty: all. */
+            /** @description An LDAP filter that users must match; empty for all users. */
             user_filter: string;
         };
-        /** @description What the pages begin with. */
+        /** @description The initial data of the web UI. */
         Start: {
-            /** @description Look and rights, of the user's domain or else of the host name. Strangers get what the sign-on page shows. */
+            /**
+             * @description The appearance and permissions of the user's domain, or else of the host name.
+             *     Unauthenticated clients get only what the sign-in page shows.
+             */
             appearance: unknown;
-            /** @description What the user has chosen on the pages for mail. */
+            /** @description The user's webmail preferences. */
             preferences: unknown;
-            /** @description Version of the program; empty for strangers. */
+            /** @description The server version; empty for unauthenticated clients. */
             release: string;
             session?: components["schemas"]["WhoAmI"] | null;
-            /** @description Whether a sign-on by what the computer knows of its user can work here. */
+            /** @description Whether single sign-on is available to this client. */
             tickets: boolean;
         };
-        /** @description The state of the node. */
+        /** @description The status of the node. */
         Status: {
-            /** @description How many there are. */
+            /** @description The numbers of accounts, domains, sources and queued messages. */
             counts: components["schemas"]["Counts"];
             /**
              * Format: int64
-             * @description Free bytes where the data is; missing if it cannot be read.
+             * @description The free bytes on the data disk; null if the value cannot be read.
              */
             disk_free?: number | null;
             /** @description Raft groups of this node. */
@@ -8516,103 +8996,107 @@ export interface components {
             host: string;
             /**
              * Format: int64
-             * @description Present time of the node, in milliseconds since the Unix epoch.
+             * @description The node's current time, in milliseconds since the Unix epoch.
              */
             now: number;
-            /** @description What needs attention, the gravest first. */
+            /** @description The problems that need attention, most severe first. */
             problems: components["schemas"]["StatusProblem"][];
-            /** @description Whether the node serves everything. */
+            /** @description Whether all services are available. */
             ready: boolean;
             /**
              * Format: int64
              * @description When the node started.
              */
             started: number;
-            /** @description Version of the program. */
+            /** @description The server version. */
             version: string;
         };
-        /** @description Something that needs attention. */
+        /** @description A problem that needs attention. */
         StatusProblem: {
-            /** @description Whether something does not work now. */
+            /** @description Whether the problem is critical, that is, something is failing now. */
             grave: boolean;
-            /** @description What it is. */
+            /** @description A description of the problem. */
             message: string;
-            /** @description What to do. */
+            /** @description The suggested remedy. */
             remedy: string;
         };
         /** @description One step. */
         StepView: {
-            /** @description What was looked up. */
+            /** @description The address that was looked up. */
             address: string;
-            /** @description What was found. */
+            /** @description The result of the lookup. */
             found: string;
         };
-        /** @description Whether something is shown. */
+        /** @description The subscription state to set. */
         SubscriptionInput: {
-            /** @description Whether the caller's programs show it. */
+            /** @description Whether the caller's clients show the folder. */
             subscribed: boolean;
         };
-        /** @description Who gets the mailbox of a user who is being removed. */
+        /** @description The transfer of a removed user's mailbox to another user. */
         SuccessorView: {
-            /** @description The folder there. */
+            /** @description The destination folder in the target's mailbox. */
             folder: string;
             /**
              * Format: uuid
-             * @description Who.
+             * @description The ID of the target user.
              */
             id: string;
             /**
              * Format: int64
-             * @description Messages that there were to begin with. What is left is what the mailbox still uses.
+             * @description The number of messages at the start of the transfer. The usage of the source mailbox shows
+             *     how many remain.
              */
             messages: number;
-            /** @description The address of that user. */
+            /** @description The address of the target user. */
             name: string;
-            /** @description Why it does not go on; empty if it does. */
+            /** @description The reason why the transfer is stalled; empty if it is progressing. */
             problem: string;
         };
-        /** @description What a code page makes of a table. */
+        /** @description A sample of a table decoded with one charset. */
         TableReading: {
-            /** @description The code page. */
+            /** @description The charset. */
             charset: string;
-            /** @description Some of the words that depend on it. */
+            /** @description Some words whose decoding depends on the charset. */
             sample: string;
         };
         /** @description The text of a table. */
         TableText: {
-            /** @description The code page that it was read in. */
+            /** @description The charset that was used. */
             charset: string;
-            /** @description Where several code pages are as likely, what each makes of it: somebody has to say which is right. */
+            /**
+             * @description If several charsets are equally likely, a sample for each, so that the administrator can
+             *     choose.
+             */
             doubt: components["schemas"]["TableReading"][];
-            /** @description The text; for `POST /users/import`. */
+            /** @description The decoded text, for `POST /users/import`. */
             text: string;
         };
         /** @description One target. */
         TargetView: {
-            /** @description The address that is shown for the mailbox, or the address elsewhere. */
+            /** @description The primary address of the mailbox, or the external address. */
             address: string;
             /**
              * Format: uuid
-             * @description The user, for a mailbox of ours.
+             * @description The user ID, for a local mailbox.
              */
             user?: string | null;
         };
-        /** @description What new users get. */
+        /** @description The initial settings of new users. */
         Template: {
             /**
-             * @description Further addresses with `{name}`, `{given}` and `{surname}` in them, such as `{given}.{surname}`. One that a user has no parts
-             *     for is left out.
+             * @description Patterns for additional addresses, which can contain `{name}`, `{given}` and `{surname}`,
+             *     such as `{given}.{surname}`. A pattern is skipped if the user lacks one of its parts.
              * @default []
              */
             addresses: string[];
             /**
-             * @description Copied to the users.
+             * @description The description, which is copied to the users.
              * @default
              */
             description: string;
             /**
              * Format: uuid
-             * @description Only for users of this domain.
+             * @description Restricts the template to this domain.
              * @default null
              */
             domain: string | null;
@@ -8623,195 +9107,208 @@ export interface components {
             groups: string[];
             /**
              * Format: int64
-             * @description Largest message in bytes that the users may send; missing or 0 is what all may.
+             * @description The maximum size in bytes of a message that the users send. If omitted or 0, the global
+             *     limit applies.
              * @default null
              */
             max_message_bytes: number | null;
             /**
-             * @description Its name.
+             * @description The template name.
              * @default
              */
             name: string;
             /**
-             * @description Whether the users send and receive mail inside the own domain only.
+             * @description Whether the users can exchange mail only within their own domain.
              * @default false
              */
             own_domain_only: boolean;
             /**
              * Format: int64
-             * @description Largest sum of item sizes in bytes; 0 is unlimited, missing is what the setting `mailbox.quota_bytes` says.
+             * @description The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
+             *     applies.
              * @default null
              */
             quota_bytes: number | null;
             /**
              * Format: int64
-             * @description Largest number of items; missing or 0 is unlimited.
+             * @description The maximum number of items; unlimited if omitted or 0.
              * @default null
              */
             quota_items: number | null;
             /**
-             * @description Rights.
+             * @description The users' administrative rights.
              * @default none
              */
             rights: components["schemas"]["RightsName"];
         };
         /** @description A template with its id. */
         TemplateView: components["schemas"]["Template"] & {
-            /** @description Names of the groups, in their order; empty for one that is no longer there. */
+            /** @description The names of the groups in the same order; an empty string for a removed group. */
             group_names: string[];
             /** Format: uuid */
             id: string;
         };
-        /** @description Times to be set. */
+        /** @description The definition of a time range. */
         TimesInput: {
-            /** @description For people. */
+            /** @description A description for administrators. */
             description?: string;
             /**
-             * @description Parts with commas between them: `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00`, `2026-12-24 - 2027-01-01`. Where there are
-             *     dates and other parts, one of each has to hold.
+             * @description Comma-separated parts, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00` or
+             *     `2026-12-24 - 2027-01-01`. If both dates and other parts are given, one of each must match.
              */
             times: string;
         };
-        /** @description Times that have a name. */
+        /** @description A named time range. */
         TimesView: {
-            /** @description For people. */
+            /** @description A description for administrators. */
             description: string;
-            /** @description Their name. */
+            /** @description The name of the time range. */
             name: string;
-            /** @description Such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`. */
+            /** @description The times, such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`. */
             times: string;
-            /** @description What names them. */
+            /** @description The settings that refer to this time range. */
             used_by: string[];
         };
         /** @description A certificate for all nodes. */
         TlsInput: {
-            /** @description The certificate and those between it and its authority, in PEM. */
+            /** @description The certificate and its intermediate certificates, in PEM format. */
             certificate: string;
-            /** @description Its private key, in PEM, without a password. */
+            /** @description The unencrypted private key, in PEM format. */
             key: string;
             /**
-             * @description A second certificate with its chain, for clients that cannot use the key of the first one: one has an RSA key, the other one an
-             *     ECDSA key. Without it the node makes one itself, by the domain's own authority.
+             * @description A second certificate chain for clients that do not support the first key. One key must be
+             *     RSA and the other ECDSA. If omitted, the node issues a second certificate from the internal
+             *     CA.
              */
             second_certificate?: string | null;
-            /** @description Its private key, in PEM, without a password. */
+            /** @description The unencrypted private key of the second certificate, in PEM format. */
             second_key?: string | null;
         };
         /**
-         * @description How a connection to a source is protected.
+         * @description The TLS mode of the connection to a source.
          * @enum {string}
          */
         TlsName: "ldaps" | "start_tls";
-        /** @description The certificate that clients see. */
+        /** @description The certificate that is presented to clients. */
         TlsView: {
             /**
              * Format: int64
-             * @description Last day, in milliseconds since the Unix epoch; missing for own ones, which renew themselves.
+             * @description The expiry time, in milliseconds since the Unix epoch; null for certificates from the
+             *     internal CA, which are renewed automatically.
              */
             ends?: number | null;
-            /** @description SHA-256 of the given certificate, or of the own authority. */
+            /** @description The SHA-256 fingerprint of the installed certificate, or of the internal CA. */
             fingerprint: string;
-            /** @description Whether an administrator gave one for all nodes; otherwise each node has one of the domain's own authority. */
+            /**
+             * @description Whether one certificate is installed for all nodes. Otherwise each node has its own, issued
+             *     by the internal CA.
+             */
             given: boolean;
-            /** @description Who certifies it. */
+            /** @description The issuer. */
             issuer: string;
             /**
-             * @description Kinds of keys that the node that answers has certificates for, the most wanted first: each client is shown the first that it
-             *     can use.
+             * @description The key types for which the responding node has certificates, in order of preference. Each
+             *     client is offered the first that it supports.
              */
             kinds: string[];
-            /** @description Clients that could not connect to the node that answers in the last days, the newest first. */
+            /** @description The TLS handshake failures of the last few days on the responding node, newest first. */
             misfits: components["schemas"]["MisfitView"][];
-            /** @description Hosts of nodes, and further names from the settings, that it is not good for: clients that ask for them are warned. */
+            /**
+             * @description The node host names and configured additional names that the certificate does not cover.
+             *     Clients that use them get a warning.
+             */
             missing: string[];
-            /** @description Names that it is good for; of own ones those that all nodes have. */
+            /**
+             * @description The names that the certificate covers. For certificates from the internal CA, these are the
+             *     names that all nodes share.
+             */
             names: string[];
-            /** @description Whether it was ordered from an authority by itself. */
+            /** @description Whether the certificate was obtained automatically through ACME. */
             ordered: boolean;
-            /** @description Orders of certificates. */
+            /** @description The ACME status. */
             orders: components["schemas"]["OrdersView"];
-            /** @description That it ends soon, in words; missing while there is time. */
+            /** @description A warning that the certificate expires soon; otherwise null. */
             warning?: string | null;
         };
         /**
-         * @description What was done.
+         * @description An action in the mailbox audit log.
          * @enum {string}
          */
         TrailAction: "moved" | "deleted" | "replaced" | "recovered" | "folder_moved" | "folder_deleted" | "erased";
-        /** @description Who moved or deleted something. */
+        /** @description An entry in the mailbox audit log. */
         TrailLine: {
-            /** @description What. */
+            /** @description The action. */
             action: components["schemas"]["TrailAction"];
-            /** @description Where it was in the network. */
+            /** @description The client's IP address. */
             address: string;
             /**
              * Format: int64
-             * @description When.
+             * @description The time of the action.
              */
             at: number;
-            /** @description From which folder. */
+            /** @description The source folder. */
             from: string;
             /**
              * Format: int64
-             * @description How many items: 1 for a message.
+             * @description The number of items; 1 for a message.
              */
             items: number;
-            /** @description Of a message. */
+            /** @description The Message-ID, for a message. */
             message_id: string;
-            /** @description What the program calls itself, if it does. */
+            /** @description The name that the client reported, if any. */
             program: string;
             /** @description `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty for the server. */
             protocol: string;
-            /** @description Of a message. */
+            /** @description The sender, for a message. */
             sender: string;
-            /** @description Of a message. */
+            /** @description The subject, for a message. */
             subject: string;
-            /** @description To which one. */
+            /** @description The destination folder. */
             to?: string | null;
-            /** @description An address, or what the server did by itself. */
+            /** @description The actor: an address, or the name of an automatic task. */
             who: string;
         };
-        /** @description Lines of the last 30 days, the last one first. */
+        /** @description Mailbox audit log entries of the last 30 days, newest first. */
         TrailList: {
-            /** @description The lines. */
+            /** @description The entries. */
             items: components["schemas"]["TrailLine"][];
             /**
              * Format: int64
-             * @description There are more: ask with this as `after`.
+             * @description The value to pass as `after` if there are more entries.
              */
             next?: number | null;
         };
-        /** @description An authority whose certificates say who somebody is. */
+        /** @description A CA that is trusted to issue client certificates. */
         TrustedAuthorityView: {
             /**
              * Format: int64
-             * @description Until when it is good, in milliseconds since the Unix epoch.
+             * @description When the CA certificate expires, in milliseconds since the Unix epoch.
              */
             ends: number;
-            /** @description SHA-256. */
+            /** @description The SHA-256 fingerprint. */
             fingerprint: string;
-            /** @description Its subject. */
+            /** @description The CA's subject. */
             subject: string;
         };
-        /** @description One node after the other is updated; the first failure stops it. */
+        /** @description A rolling update. Nodes are updated one at a time, and the first failure stops it. */
         UpdateRound: {
-            /** @description Nodes that run it and have kept it. */
+            /** @description The nodes that run the new release and have confirmed it. */
             done: number[];
             /**
              * Format: int64
-             * @description The node that leads it, and is updated last.
+             * @description The coordinating node, which is updated last.
              */
             leader: number;
-            /** @description What happens at the moment, or why it was stopped. */
+            /** @description The current activity, or the reason why the rolling update was stopped. */
             note: string;
-            /** @description How far it is. */
+            /** @description The state of the rolling update. */
             state: components["schemas"]["RoundState"];
             /** @description The version. */
             version: string;
-            /** @description Nodes that are still to come; the first is being updated. */
+            /** @description The remaining nodes. The first one is being updated. */
             waiting: number[];
         };
-        /** @description What is known about updates in the cluster. */
+        /** @description The update status of the cluster. */
         UpdateStatus: {
             /** @description All nodes. */
             nodes: components["schemas"]["NodeUpdate"][];
@@ -8819,26 +9316,26 @@ export interface components {
             round?: components["schemas"]["UpdateRound"] | null;
             /**
              * Format: int64
-             * @description The node that answers.
+             * @description The ID of the responding node.
              */
             this_node: number;
         };
-        /** @description A certificate and whose it is. */
+        /** @description A client certificate and its user. */
         UserCertificate: {
             /** @description The certificate. */
             certificate: components["schemas"]["CertificateView"];
             /**
              * Format: uuid
-             * @description The user.
+             * @description The user ID.
              */
             user: string;
-            /** @description Its name. */
+            /** @description The user's address or name. */
             user_name: string;
         };
-        /** @description What to change of a user; what is missing stays as it is. */
+        /** @description A partial update of a user. Omitted fields are left unchanged. */
         UserChange: {
             /**
-             * @description Why not.
+             * @description The reason for disabling the user.
              * @default
              */
             because: string;
@@ -8848,137 +9345,140 @@ export interface components {
              */
             description: string | null;
             /**
-             * @description Whether the user may sign on.
+             * @description Whether the user may sign in.
              * @default null
              */
             enabled: boolean | null;
             /**
-             * @description Local groups that the user comes into.
+             * @description The local groups to add the user to.
              * @default []
              */
             join: string[];
             /**
-             * @description Local groups that the user goes out of.
+             * @description The local groups to remove the user from.
              * @default []
              */
             leave: string[];
             /**
-             * @description Whether another password must be chosen at the next sign-on.
+             * @description Whether the user must change the password at the next sign-in.
              * @default null
              */
             must_change_password: boolean | null;
             /**
-             * @description Fields of the person, by their names.
+             * @description Personal details, by field name.
              * @default {}
              */
             person: {
                 [key: string]: string;
             };
             /**
-             * @description Whether the address book shows the user.
+             * @description Whether the user appears in the address book.
              * @default null
              */
             published: boolean | null;
             /**
              * Format: int64
-             * @description Largest sum of item sizes in bytes; 0 is unlimited.
+             * @description The storage quota in bytes; 0 means unlimited.
              * @default null
              */
             quota_bytes: number | null;
             /**
              * Format: int64
-             * @description Largest number of items; 0 is unlimited.
+             * @description The maximum number of items; 0 means unlimited.
              * @default null
              */
             quota_items: number | null;
             /** @default null */
             rights: components["schemas"]["RightsName"] | null;
         };
-        /** @description A user to make or to change. Deliberately without Debug. */
+        /** @description A user to create or update. */
         UserInput: components["schemas"]["AccountInput"] & {
             /**
              * Format: int64
-             * @description Largest message in bytes that the user may send; missing or 0 is what all may.
+             * @description The maximum size in bytes of a message that the user sends. If omitted or 0, the global
+             *     limit applies.
              */
             max_message_bytes?: number | null;
-            /** @description Whether the user must choose another password at the first sign-on; only when a user is made. */
+            /** @description Whether the user must change the password at the first sign-in; only on creation. */
             must_change_password?: boolean;
-            /** @description Whether the user sends and receives mail inside the own domain only. */
+            /** @description Whether the user can exchange mail only within the user's own domain. */
             own_domain_only?: boolean;
             /**
              * Format: password
-             * @description First password; only when a user is made. Without one the user cannot sign on with a password.
+             * @description The initial password; only on creation. Without one, the user cannot sign in with a
+             *     password.
              */
             password?: string | null;
-            /** @description Person. */
+            /** @description Personal details. */
             person?: components["schemas"]["PersonView"];
             /**
              * Format: int64
-             * @description Largest sum of item sizes in bytes; 0 is unlimited, missing is what the setting `mailbox.quota_bytes` says.
+             * @description The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
+             *     applies.
              */
             quota_bytes?: number | null;
             /**
              * Format: int64
-             * @description Largest number of items; missing or 0 is unlimited.
+             * @description The maximum number of items; unlimited if omitted or 0.
              */
             quota_items?: number | null;
-            /** @description Own rights. */
+            /** @description The rights assigned directly to the user. */
             rights?: components["schemas"]["RightsName"];
             /**
              * Format: uuid
-             * @description Template for what is missing here; only when a user is made.
+             * @description The template that supplies omitted values; only on creation.
              */
             template?: string | null;
         };
         /** @description A page of users. */
         UserPage: {
-            /** @description The page. */
+            /** @description The users on this page. */
             items: components["schemas"]["UserView"][];
-            /** @description How many there are in all. */
+            /** @description The total number of users. */
             total: number;
         };
-        /** @description A rule of a user. */
+        /** @description A user's mail rule. */
         UserRule: {
             /**
-             * @description What is done.
+             * @description The actions to apply.
              * @default []
              */
             actions: components["schemas"]["Action"][];
             /**
-             * @description One condition is enough; otherwise all must hold.
+             * @description Whether one matching condition is enough. Otherwise all conditions must match.
              * @default false
              */
             any: boolean;
             /**
-             * @description What must hold; none: every message.
+             * @description The conditions. A rule without conditions matches every message.
              * @default []
              */
             conditions: components["schemas"]["Condition"][];
             /**
-             * @description It is left out.
+             * @description Whether the rule is skipped.
              * @default false
              */
             disabled: boolean;
             /**
-             * @description It is for spam, too.
+             * @description Whether the rule also applies to spam.
              * @default false
              */
             even_junk: boolean;
             /**
-             * @description Later rules are tried as well.
+             * @description Whether later rules are still evaluated after this one matches.
              * @default false
              */
             go_on: boolean;
             /**
-             * @description For people.
+             * @description The display name of the rule.
              * @default
              */
             name: string;
         };
-        /** @description All that a user has set. */
+        /** @description A user's mail rules and out-of-office reply. */
         UserRules: {
             /**
-             * @description Out of office.
+             * @description The out-of-office reply.
              * @default {
              *       "colleagues_only": false,
              *       "enabled": false,
@@ -8991,112 +9491,121 @@ export interface components {
              */
             away: components["schemas"]["Away"];
             /**
-             * @description In their order.
+             * @description The rules, in evaluation order.
              * @default []
              */
             rules: components["schemas"]["UserRule"][];
         };
         /** @description Users as a table. */
         UserTable: {
-            /** @description CSV with a first line that names the columns; for `POST /users/import` and office programs. Without passwords. */
+            /**
+             * @description CSV with a header line, for `POST /users/import` and spreadsheet applications. It contains
+             *     no passwords.
+             */
             table: string;
-            /** @description Users in it. */
+            /** @description The number of users in the table. */
             users: number;
         };
         /** @description A user. */
         UserView: components["schemas"]["AccountView"] & {
-            /** @description The same, also if a group says so. */
+            /** @description Whether that restriction applies, either directly or through a group. */
             effective_own_domain_only: boolean;
-            /** @description Rights with those of groups. */
+            /** @description The rights including those from groups. */
             effective_rights: components["schemas"]["RightsName"];
             /**
              * Format: int64
              * @description When the account expires, in milliseconds since the Unix epoch.
              */
             expires?: number | null;
-            /** @description Whether there is a password that lives here. */
+            /** @description Whether the user has a locally stored password. */
             has_password: boolean;
-            /** @description Whether there is a photo; only when one user is asked for. */
+            /** @description Whether the user has a photo. Present only when a single user is requested. */
             has_photo?: boolean | null;
-            /** @description To what: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`. */
+            /** @description The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`. */
             last_service?: string | null;
             /**
              * Format: int64
-             * @description Last sign-on to any service, up to an hour late, in milliseconds since the Unix epoch; missing if none is known.
+             * @description The last sign-in to any service, in milliseconds since the Unix epoch. It can lag by up to
+             *     an hour, and is null if none is known.
              */
             last_sign_on?: number | null;
-            /** @description Further names to sign on with. */
+            /** @description Additional login names. */
             login_names: string[];
             /**
              * Format: int64
-             * @description Largest message in bytes that the user may send; missing is what all may.
+             * @description The maximum size in bytes of a message that the user sends. If null, the global limit
+             *     applies.
              */
             max_message_bytes?: number | null;
-            /** @description Whether another password must be chosen at the next sign-on. */
+            /** @description Whether the user must change the password at the next sign-in. */
             must_change_password: boolean;
-            /** @description Whether the user sends and receives mail inside the own domain only. */
+            /** @description Whether the user can exchange mail only within the user's own domain. */
             own_domain_only: boolean;
             /**
              * Format: int64
              * @description When the password was set, in milliseconds since the Unix epoch, if that is known.
              */
             password_changed?: number | null;
-            /** @description Person. */
+            /** @description Personal details. */
             person: components["schemas"]["PersonView"];
             /** @description Kerberos principals. */
             principals: string[];
-            /** @description What the mailbox is for. */
+            /** @description The purpose of the mailbox. */
             purpose: components["schemas"]["MailboxPurpose"];
             /**
              * Format: int64
-             * @description Largest sum of item sizes in bytes; 0 is unlimited, missing is what the setting `mailbox.quota_bytes` says.
+             * @description The storage quota in bytes; 0 means unlimited. If null, the setting `mailbox.quota_bytes`
+             *     applies.
              */
             quota_bytes?: number | null;
             /**
              * Format: int64
-             * @description Largest number of items; missing is unlimited.
+             * @description The maximum number of items; null means unlimited.
              */
             quota_items?: number | null;
-            /** @description Whether the user can be removed; one that an external directory still has is only disabled. */
+            /**
+             * @description Whether the user can be removed. A user who still exists in an external directory can only
+             *     be disabled.
+             */
             removable: boolean;
-            /** @description Own rights. */
+            /** @description The rights assigned directly to the user. */
             rights: components["schemas"]["RightsName"];
             /**
              * Format: int64
-             * @description The store that the mailbox is in, where there is one.
+             * @description The store that holds the mailbox, if any.
              */
             store?: number | null;
             successor?: components["schemas"]["SuccessorView"] | null;
             /**
              * Format: int64
-             * @description Bytes in use; only when one user is asked for.
+             * @description The bytes in use. Present only when a single user is requested.
              */
             used_bytes?: number | null;
             /**
              * Format: int64
-             * @description Items in use; only when one user is asked for.
+             * @description The number of items. Present only when a single user is requested.
              */
             used_items?: number | null;
         };
-        /** @description A node that waits until an administrator lets it in (setting `cluster.confirm_joins`). */
+        /** @description A node that awaits an administrator's approval to join (setting `cluster.confirm_joins`). */
         WaitingNode: {
-            /** @description What it shows itself, too: compare them. */
+            /** @description The node's fingerprint. Compare it with the one that the node itself displays. */
             fingerprint: string;
-            /** @description The address from which it knocks. */
+            /** @description The address from which the join request came. */
             from: string;
-            /** @description Its host name, as it says. */
+            /** @description The host name that the node reports. */
             host: string;
             /**
              * Format: int64
-             * @description Since when it waits.
+             * @description When the node started waiting.
              */
             since: number;
         };
-        /** @description Who is signed on. */
+        /** @description The signed-in caller. */
         WhoAmI: {
-            /** @description Whether the password can be changed here, wherever it lives. */
+            /** @description Whether the password can be changed here, wherever it is stored. */
             can_change_password: boolean;
-            /** @description How the account is shown. */
+            /** @description The display name. */
             display_name: string;
             /**
              * Format: uuid
@@ -9107,36 +9616,36 @@ export interface components {
             host: string;
             /**
              * Format: uuid
-             * @description The account; missing for the command line of this machine.
+             * @description The account ID; null for the local command line.
              */
             id?: string | null;
             /**
              * Format: int64
-             * @description Seconds without a key or a click after which the session ends, if it does.
+             * @description The idle timeout of the session in seconds, if it has one.
              */
             idle_seconds?: number | null;
-            /** @description Whether the password lives here and can be changed here. */
+            /** @description Whether the password is stored locally and can be changed here. */
             local_password: boolean;
-            /** @description Its address. */
+            /** @description The primary address. */
             mail: string;
-            /** @description How it was proven. */
+            /** @description The authentication mechanism. */
             mechanism: string;
             /** @description Login name. */
             name: string;
-            /** @description Whether others use this computer: nothing is kept in its browser. */
+            /** @description Whether this is a public computer, on which nothing is stored in the browser. */
             public: boolean;
-            /** @description What may be administered. */
+            /** @description The caller's administrative rights. */
             rights: components["schemas"]["RightsName"];
-            /** @description Whether the archive may be searched. */
+            /** @description Whether the caller may search the archive. */
             searches_archive: boolean;
-            /** @description Version of the program. */
+            /** @description The server version. */
             version: string;
         };
-        /** @description Whether settings can be changed on this node at this moment. */
+        /** @description Whether settings can currently be changed on this node. */
         Writable: {
-            /** @description Why not, as the rest of a sentence; empty when they can. */
+            /** @description The reason why settings are read-only, as a sentence fragment; empty if they are writable. */
             reason: string;
-            /** @description Whether they can. */
+            /** @description Whether settings are writable. */
             settings_writable: boolean;
         };
     };
@@ -9274,17 +9783,17 @@ export interface operations {
     list_aliases: {
         parameters: {
             query?: {
-                /** @description Only names, display names and addresses that contain this, without case. */
+                /** @description Matches names, display names and addresses that contain this text, ignoring case. */
                 search?: string;
-                /** @description Only of this domain. */
+                /** @description Restricts the list to this domain. */
                 domain?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many, up to 1,000. */
+                /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
-                /** @description What the whole list is sorted by; login names if missing. */
+                /** @description The sort key for the whole list. The default is the login name. */
                 sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
-                /** @description From the end, with `sort`. */
+                /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
             header?: never;
@@ -9536,19 +10045,22 @@ export interface operations {
                 since?: number;
                 /** @description Accepted before this time. */
                 before?: number;
-                /** @description In the envelope, in From, or signed on. */
+                /** @description Matches the envelope sender, the From header or the authenticated user. */
                 sender?: string;
-                /** @description As given or as reached, hidden ones too. */
+                /** @description Matches original and final recipients, including Bcc recipients. */
                 recipient?: string;
-                /** @description Sender or recipient. */
+                /** @description Matches the sender or a recipient. */
                 person?: string;
-                /** @description In the subject. */
+                /** @description Matches the subject. */
                 subject?: string;
-                /** @description Each of them in the text or the subject. */
+                /** @description Words that must all occur in the body or the subject. */
                 words?: string;
                 /** @description `in`, `out`, `internal` or `relayed`. */
                 direction?: string;
-                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                /**
+                 * @description A user who has the right to search. This is only for a node's command line, which has no
+                 *     such right of its own.
+                 */
                 by?: string;
             };
             header?: never;
@@ -9672,23 +10184,26 @@ export interface operations {
                 since?: number;
                 /** @description Accepted before this time. */
                 before?: number;
-                /** @description In the envelope, in From, or signed on. */
+                /** @description Matches the envelope sender, the From header or the authenticated user. */
                 sender?: string;
-                /** @description As given or as reached, hidden ones too. */
+                /** @description Matches original and final recipients, including Bcc recipients. */
                 recipient?: string;
-                /** @description Sender or recipient. */
+                /** @description Matches the sender or a recipient. */
                 person?: string;
-                /** @description In the subject. */
+                /** @description Matches the subject. */
                 subject?: string;
-                /** @description Each of them in the text or the subject. */
+                /** @description Words that must all occur in the body or the subject. */
                 words?: string;
                 /** @description `in`, `out`, `internal` or `relayed`. */
                 direction?: string;
-                /** @description `next` of the page before. */
+                /** @description The `next` value of the previous page. */
                 from?: string;
-                /** @description At most so many, up to 200; 50 if left out. */
+                /** @description The maximum number of messages, up to 200. The default is 50. */
                 limit?: number;
-                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                /**
+                 * @description A user who has the right to search. This is only for a node's command line, which has no
+                 *     such right of its own.
+                 */
                 by?: string;
             };
             header?: never;
@@ -9719,7 +10234,10 @@ export interface operations {
     open_archived: {
         parameters: {
             query?: {
-                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                /**
+                 * @description A user who has the right to search. This is only for a node's command line, which has no
+                 *     such right of its own.
+                 */
                 by?: string;
             };
             header?: never;
@@ -9752,7 +10270,10 @@ export interface operations {
     take_archived: {
         parameters: {
             query?: {
-                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                /**
+                 * @description A user who has the right to search. This is only for a node's command line, which has no
+                 *     such right of its own.
+                 */
                 by?: string;
             };
             header?: never;
@@ -9962,9 +10483,9 @@ export interface operations {
     check_volume: {
         parameters: {
             query?: {
-                /** @description `next` of the part before; left out: the first part. */
+                /** @description The `next` value of the previous response. Omit it for the first part. */
                 after?: number;
-                /** @description A seal that was kept elsewhere and must still hold: the number of its record, a colon, its hash. */
+                /** @description An externally stored seal that must still be valid: its record number, a colon and its hash. */
                 seal?: string;
             };
             header?: never;
@@ -9997,11 +10518,11 @@ export interface operations {
     list_audit: {
         parameters: {
             query?: {
-                /** @description Only lines below this sequence number. */
+                /** @description Returns only entries with a lower sequence number. */
                 before?: number;
-                /** @description Only lines in which this stands, or whose author's address has it, without case. */
+                /** @description Matches entries whose text or actor contains this text, ignoring case. */
                 search?: string;
-                /** @description At most so many, up to 500. */
+                /** @description The maximum number of entries, up to 500. */
                 limit?: number;
             };
             header?: never;
@@ -10214,11 +10735,11 @@ export interface operations {
     saved_mailboxes: {
         parameters: {
             query?: {
-                /** @description Only what has all of these words, without case. */
+                /** @description Matches items that contain all of these words, ignoring case. */
                 search?: string;
-                /** @description So many are left out. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many: 50 if left out, up to 1000. */
+                /** @description The maximum number of items, up to 1000. The default is 50. */
                 limit?: number;
             };
             header?: never;
@@ -10284,13 +10805,13 @@ export interface operations {
     saved_items: {
         parameters: {
             query?: {
-                /** @description Its path; all folders if left out. */
+                /** @description The folder path. The default is all folders. */
                 folder?: string;
-                /** @description Only what has all of these words, without case. */
+                /** @description Matches items that contain all of these words, ignoring case. */
                 search?: string;
-                /** @description So many are left out. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many: 50 if left out, up to 1000. */
+                /** @description The maximum number of items, up to 1000. The default is 50. */
                 limit?: number;
             };
             header?: never;
@@ -10620,7 +11141,7 @@ export interface operations {
     distrust_authority: {
         parameters: {
             query: {
-                /** @description Its SHA-256, as the list shows it. */
+                /** @description The SHA-256 fingerprint, as shown in the list. */
                 fingerprint: string;
             };
             header?: never;
@@ -10888,17 +11409,17 @@ export interface operations {
     list_contacts: {
         parameters: {
             query?: {
-                /** @description Only names, display names and addresses that contain this, without case. */
+                /** @description Matches names, display names and addresses that contain this text, ignoring case. */
                 search?: string;
-                /** @description Only of this domain. */
+                /** @description Restricts the list to this domain. */
                 domain?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many, up to 1,000. */
+                /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
-                /** @description What the whole list is sorted by; login names if missing. */
+                /** @description The sort key for the whole list. The default is the login name. */
                 sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
-                /** @description From the end, with `sort`. */
+                /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
             header?: never;
@@ -11150,7 +11671,7 @@ export interface operations {
                 domain: string;
                 /** @description Name of the account. */
                 computer?: string;
-                /** @description Host names that clients use besides those of the nodes, with commas between them. */
+                /** @description Comma-separated host names that clients use besides those of the nodes. */
                 names?: string;
             };
             header?: never;
@@ -11281,7 +11802,10 @@ export interface operations {
     rotate_directory_key: {
         parameters: {
             query?: {
-                /** @description Refuse tickets with former keys from now on, as after a theft: clients need new ones. */
+                /**
+                 * @description Rejects tickets for previous keys immediately, for example after a compromise. Clients then
+                 *     need new tickets.
+                 */
                 now?: boolean;
             };
             header?: never;
@@ -11657,9 +12181,9 @@ export interface operations {
     export_domain: {
         parameters: {
             query?: {
-                /** @description Of mail; mbox if missing. */
+                /** @description The mail format. The default is mbox. */
                 format?: "mbox" | "maildir";
-                /** @description Of the files; ZIP if missing. */
+                /** @description The archive format. The default is ZIP. */
                 packing?: "zip" | "pieces";
             };
             header?: never;
@@ -11722,7 +12246,7 @@ export interface operations {
     put_domain_keeping: {
         parameters: {
             query?: {
-                /** @description Save nothing, and say what the rules would clean out now. */
+                /** @description Saves nothing, and reports what the policy would delete now. */
                 dry_run?: boolean;
             };
             header?: never;
@@ -12105,9 +12629,9 @@ export interface operations {
     list_failures: {
         parameters: {
             query?: {
-                /** @description Only of this name or principal. */
+                /** @description Matches only this login name or principal. */
                 name?: string;
-                /** @description At most so many, up to 500. */
+                /** @description The maximum number of failures, up to 500. */
                 limit?: number;
             };
             header?: never;
@@ -12138,17 +12662,17 @@ export interface operations {
     list_groups: {
         parameters: {
             query?: {
-                /** @description Only names, display names and addresses that contain this, without case. */
+                /** @description Matches names, display names and addresses that contain this text, ignoring case. */
                 search?: string;
-                /** @description Only of this domain. */
+                /** @description Restricts the list to this domain. */
                 domain?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many, up to 1,000. */
+                /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
-                /** @description What the whole list is sorted by; login names if missing. */
+                /** @description The sort key for the whole list. The default is the login name. */
                 sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
-                /** @description From the end, with `sort`. */
+                /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
             header?: never;
@@ -12366,7 +12890,7 @@ export interface operations {
     put_keeping: {
         parameters: {
             query?: {
-                /** @description Save nothing, and say what the rules would clean out now. */
+                /** @description Saves nothing, and reports what the policy would delete now. */
                 dry_run?: boolean;
             };
             header?: never;
@@ -12401,9 +12925,9 @@ export interface operations {
     list_kept: {
         parameters: {
             query?: {
-                /** @description Only what has this in it. */
+                /** @description Matches items that contain this text. */
                 search?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
             };
             header?: never;
@@ -12523,9 +13047,9 @@ export interface operations {
     kept_messages: {
         parameters: {
             query?: {
-                /** @description Only what has this in it. */
+                /** @description Matches items that contain this text. */
                 search?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
             };
             header?: never;
@@ -12782,11 +13306,14 @@ export interface operations {
     list_log: {
         parameters: {
             query?: {
-                /** @description Only of this category, such as `mail`, `security`, `warning`, `error`, `config` or `operation`; empty: all. */
+                /**
+                 * @description Matches only this category, such as `mail`, `security`, `warning`, `error`, `config` or
+                 *     `operation`; empty for all categories.
+                 */
                 category?: string;
-                /** @description Only lines in which this stands. */
+                /** @description Matches only lines that contain this text. */
                 contains?: string;
-                /** @description At most so many, up to 2,000. */
+                /** @description The maximum number of lines, up to 2,000. */
                 limit?: number;
             };
             header?: never;
@@ -12877,9 +13404,9 @@ export interface operations {
     export_mailbox: {
         parameters: {
             query?: {
-                /** @description Of mail; mbox if missing. */
+                /** @description The mail format. The default is mbox. */
                 format?: "mbox" | "maildir";
-                /** @description Of the files; ZIP if missing. */
+                /** @description The archive format. The default is ZIP. */
                 packing?: "zip" | "pieces";
             };
             header?: never;
@@ -12912,17 +13439,23 @@ export interface operations {
     list_messages: {
         parameters: {
             query?: {
-                /** @description An address, a domain behind `@`, the address of a host, or an id from the logs; empty: all. */
+                /**
+                 * @description An address, `@` followed by a domain, a host's IP address or a message ID from the logs;
+                 *     empty for all messages.
+                 */
                 text?: string;
-                /** @description Only those to which this happened: `accepted`, `refused`, `postponed`, `sorted`, `discarded`, `corrected`, `delivered`, `sent`, `deferred` or `failed`. */
+                /**
+                 * @description Matches messages with this event: `accepted`, `refused`, `postponed`, `sorted`, `discarded`,
+                 *     `corrected`, `delivered`, `sent`, `deferred` or `failed`.
+                 */
                 what?: string;
-                /** @description Only those that went into the folder for spam. */
+                /** @description Matches only messages that were delivered to the Junk folder. */
                 junk?: boolean;
-                /** @description Not before, in milliseconds since the Unix epoch. */
+                /** @description The start of the period, in milliseconds since the Unix epoch. */
                 since?: number;
-                /** @description Before; 0: now. */
+                /** @description The end of the period (exclusive); 0 means now. */
                 before?: number;
-                /** @description At most so many, up to 500. */
+                /** @description The maximum number of messages, up to 500. */
                 limit?: number;
             };
             header?: never;
@@ -12953,7 +13486,7 @@ export interface operations {
     mail_counts: {
         parameters: {
             query?: {
-                /** @description Days until today, up to 400. */
+                /** @description The number of days up to and including today, at most 400. */
                 days?: number;
             };
             header?: never;
@@ -13867,9 +14400,9 @@ export interface operations {
     list_queue: {
         parameters: {
             query?: {
-                /** @description Only entries above this one. */
+                /** @description Returns only entries with a higher ID. */
                 after?: number;
-                /** @description At most so many, up to 1,000. */
+                /** @description The maximum number of entries, up to 1,000. */
                 limit?: number;
             };
             header?: never;
@@ -14077,7 +14610,7 @@ export interface operations {
     mail_reports: {
         parameters: {
             query?: {
-                /** @description Days until today, up to 400. */
+                /** @description The number of days up to and including today, at most 400. */
                 days?: number;
             };
             header?: never;
@@ -14139,17 +14672,17 @@ export interface operations {
     list_resources: {
         parameters: {
             query?: {
-                /** @description Only names, display names and addresses that contain this, without case. */
+                /** @description Matches names, display names and addresses that contain this text, ignoring case. */
                 search?: string;
-                /** @description Only of this domain. */
+                /** @description Restricts the list to this domain. */
                 domain?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many, up to 1,000. */
+                /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
-                /** @description What the whole list is sorted by; login names if missing. */
+                /** @description The sort key for the whole list. The default is the login name. */
                 sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
-                /** @description From the end, with `sort`. */
+                /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
             header?: never;
@@ -14459,13 +14992,13 @@ export interface operations {
     restore_changes: {
         parameters: {
             query: {
-                /** @description The mailbox of the line. */
+                /** @description The mailbox of the row. */
                 mailbox: string;
-                /** @description Its path. */
+                /** @description The folder path of the row. */
                 path: string;
-                /** @description So many are left out. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many: 50 if left out, up to 1000. */
+                /** @description The maximum number of items, up to 1000. The default is 50. */
                 limit?: number;
             };
             header?: never;
@@ -14851,17 +15384,20 @@ export interface operations {
     own_bin: {
         parameters: {
             query?: {
-                /** @description Only those with this in subject, sender or Message-ID, or in the text of an event or a contact; without case. */
+                /**
+                 * @description Matches the subject, sender or Message-ID of a message, or the text of an event or contact,
+                 *     ignoring case.
+                 */
                 search?: string;
-                /** @description Only from the folder with this name or title, and from deleted ones below it. */
+                /** @description Matches items from the folder with this name or title, and from its deleted subfolders. */
                 folder?: string;
-                /** @description Only what was deleted then or later. */
+                /** @description Matches items deleted at or after this time. */
                 since?: number;
-                /** @description Also drafts that newer ones have replaced, and events or contacts that are in another folder now. */
+                /** @description Includes superseded drafts, and events or contacts that are now in another folder. */
                 replaced?: boolean;
-                /** @description `next` of the page before. */
+                /** @description The `next` value of the previous page. */
                 after?: string;
-                /** @description At most so many, up to 1000. */
+                /** @description The maximum number of items, up to 1000. */
                 limit?: number;
             };
             header?: never;
@@ -15261,7 +15797,7 @@ export interface operations {
     remove_own_certificate: {
         parameters: {
             query: {
-                /** @description Its id. */
+                /** @description The ID of the registration. */
                 certificate: string;
             };
             header?: never;
@@ -15380,9 +15916,9 @@ export interface operations {
     export_own_mailbox: {
         parameters: {
             query?: {
-                /** @description Of mail; mbox if missing. */
+                /** @description The mail format. The default is mbox. */
                 format?: "mbox" | "maildir";
-                /** @description Of the files; ZIP if missing. */
+                /** @description The archive format. The default is ZIP. */
                 packing?: "zip" | "pieces";
             };
             header?: never;
@@ -15959,13 +16495,13 @@ export interface operations {
     own_trail: {
         parameters: {
             query?: {
-                /** @description Only those with this in subject, sender, Message-ID, folders, who or client; without case. */
+                /** @description Matches the subject, sender, Message-ID, folders, actor or client, ignoring case. */
                 search?: string;
-                /** @description Only from then on. */
+                /** @description Matches entries at or after this time. */
                 since?: number;
-                /** @description `next` of the page before. */
+                /** @description The `next` value of the previous page. */
                 after?: number;
-                /** @description At most so many, up to 1000. */
+                /** @description The maximum number of entries, up to 1000. */
                 limit?: number;
             };
             header?: never;
@@ -16086,17 +16622,17 @@ export interface operations {
     list_shared_mailboxes: {
         parameters: {
             query?: {
-                /** @description Only names, display names and addresses that contain this, without case. */
+                /** @description Matches names, display names and addresses that contain this text, ignoring case. */
                 search?: string;
-                /** @description Only of this domain. */
+                /** @description Restricts the list to this domain. */
                 domain?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many, up to 1,000. */
+                /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
-                /** @description What the whole list is sorted by; login names if missing. */
+                /** @description The sort key for the whole list. The default is the login name. */
                 sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
-                /** @description From the end, with `sort`. */
+                /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
             header?: never;
@@ -17045,9 +17581,9 @@ export interface operations {
     put_update_part: {
         parameters: {
             query: {
-                /** @description Bytes before it; 0 begins a new upload. */
+                /** @description The offset of the chunk in bytes; 0 starts a new upload. */
                 offset: number;
-                /** @description Bytes of the whole update. */
+                /** @description The total size of the update in bytes. */
                 size: number;
             };
             header?: never;
@@ -17169,19 +17705,19 @@ export interface operations {
     list_users: {
         parameters: {
             query?: {
-                /** @description Only names, display names and addresses that contain this, without case. */
+                /** @description Matches names, display names and addresses that contain this text, ignoring case. */
                 search?: string;
-                /** @description Only of this domain. */
+                /** @description Restricts the list to this domain. */
                 domain?: string;
-                /** @description Skip so many. */
+                /** @description The number of items to skip. */
                 offset?: number;
-                /** @description At most so many, up to 1,000. */
+                /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
-                /** @description What the whole list is sorted by; login names if missing. */
+                /** @description The sort key for the whole list. The default is the login name. */
                 sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
-                /** @description From the end, with `sort`. */
+                /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
-                /** @description Only users who have not signed on for so many days, and are there as long. */
+                /** @description Matches users who have existed, and have not signed in, for at least this many days. */
                 idle_days?: number;
             };
             header?: never;
@@ -17244,9 +17780,9 @@ export interface operations {
     export_users: {
         parameters: {
             query?: {
-                /** @description Only of this domain. */
+                /** @description Exports only the users of this domain. */
                 domain?: string;
-                /** @description Only members of this group, those of groups in it included. */
+                /** @description Exports only the members of this group, including nested members. */
                 group?: string;
             };
             header?: never;
@@ -17341,9 +17877,12 @@ export interface operations {
     table_text: {
         parameters: {
             query?: {
-                /** @description Its code page, by the name that the web has for it: `windows-1252`, `macintosh`; also `ibm850`. Recognised if missing. */
+                /**
+                 * @description The charset by its web name, such as `windows-1252` or `macintosh`, or `ibm850`. It is
+                 *     detected if omitted.
+                 */
                 charset?: string;
-                /** @description Domain of the users, which is a hint at their language; the primary one if missing. */
+                /** @description The users' domain, which is a hint at their language. The default is the primary domain. */
                 domain?: string;
             };
             header?: never;
@@ -17442,11 +17981,14 @@ export interface operations {
     remove_user: {
         parameters: {
             query?: {
-                /** @description Remove the mailbox too. */
+                /** @description Deletes the mailbox too. */
                 remove_mailbox?: boolean;
-                /** @description The user who gets the mailbox, as a folder with all folders below it. The account goes when all messages are there. */
+                /**
+                 * @description The user who receives the mailbox as a folder with subfolders. The account is removed once
+                 *     all messages have been transferred.
+                 */
                 mail_to?: string;
-                /** @description Only check and say what would be done. */
+                /** @description Validates the request and reports what would be done, without changing anything. */
                 dry_run?: boolean;
             };
             header?: never;
@@ -17585,17 +18127,20 @@ export interface operations {
     user_bin: {
         parameters: {
             query?: {
-                /** @description Only those with this in subject, sender or Message-ID, or in the text of an event or a contact; without case. */
+                /**
+                 * @description Matches the subject, sender or Message-ID of a message, or the text of an event or contact,
+                 *     ignoring case.
+                 */
                 search?: string;
-                /** @description Only from the folder with this name or title, and from deleted ones below it. */
+                /** @description Matches items from the folder with this name or title, and from its deleted subfolders. */
                 folder?: string;
-                /** @description Only what was deleted then or later. */
+                /** @description Matches items deleted at or after this time. */
                 since?: number;
-                /** @description Also drafts that newer ones have replaced, and events or contacts that are in another folder now. */
+                /** @description Includes superseded drafts, and events or contacts that are now in another folder. */
                 replaced?: boolean;
-                /** @description `next` of the page before. */
+                /** @description The `next` value of the previous page. */
                 after?: string;
-                /** @description At most so many, up to 1000. */
+                /** @description The maximum number of items, up to 1000. */
                 limit?: number;
             };
             header?: never;
@@ -18049,7 +18594,7 @@ export interface operations {
     remove_certificate: {
         parameters: {
             query: {
-                /** @description Its id. */
+                /** @description The ID of the registration. */
                 certificate: string;
             };
             header?: never;
@@ -18400,7 +18945,7 @@ export interface operations {
     put_user_keeping: {
         parameters: {
             query?: {
-                /** @description Save nothing, and say what the rules would clean out now. */
+                /** @description Saves nothing, and reports what the policy would delete now. */
                 dry_run?: boolean;
             };
             header?: never;
@@ -18814,13 +19359,13 @@ export interface operations {
     user_trail: {
         parameters: {
             query?: {
-                /** @description Only those with this in subject, sender, Message-ID, folders, who or client; without case. */
+                /** @description Matches the subject, sender, Message-ID, folders, actor or client, ignoring case. */
                 search?: string;
-                /** @description Only from then on. */
+                /** @description Matches entries at or after this time. */
                 since?: number;
-                /** @description `next` of the page before. */
+                /** @description The `next` value of the previous page. */
                 after?: number;
-                /** @description At most so many, up to 1000. */
+                /** @description The maximum number of entries, up to 1000. */
                 limit?: number;
             };
             header?: never;
