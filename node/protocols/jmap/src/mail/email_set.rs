@@ -12,7 +12,7 @@ use super::{
     message::headers::decode_text,
 };
 use crate::{
-    codec::{Object, SetError, SetRequest, parse_patch},
+    codec::{MethodError, Object, SetError, SetRequest, parse_patch},
     server::{MethodCall, MethodResult},
 };
 
@@ -48,26 +48,7 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
         outcomes.push(edit.map(|edit| edits.push(edit)));
     }
     if !edits.is_empty() {
-        let mail = &operation.mail;
-        let rights = mail.rights.email_rights();
-        let edited = mail.emails.edit(edits.clone(), operation.required_state, rights).await;
-        let pending = outcomes.iter_mut().filter(|outcome| outcome.is_ok());
-        match operation.escalate_error(edited.map_err(SetError::from))? {
-            Err(error) => pending.for_each(|outcome| *outcome = Err(error.clone())),
-            Ok(edited) => {
-                for (outcome, done) in pending.zip(&edited.value.outcomes) {
-                    *outcome = done.map(drop).map_err(to_set_error);
-                }
-                if is_journaled {
-                    for entry in
-                        journal::entries_for_edits(&before, &edits, &edited.value, decode_text)
-                    {
-                        mail.record_journal_entry(entry).await;
-                    }
-                }
-                operation.record_change(edited.state);
-            }
-        }
+        apply_edits(&mut operation, &edits, &before, &mut outcomes).await?;
     }
     for ((id, patch), outcome) in requested.into_iter().zip(outcomes) {
         match patch {
@@ -76,6 +57,37 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
         }
     }
     Ok(operation.finish())
+}
+
+/// Applies the edits and records them in the journal. `outcomes` has one `Ok` element for each edit,
+/// which is replaced with the result of that edit.
+async fn apply_edits(
+    operation: &mut EmailSetOperation,
+    edits: &[(EmailId, EmailEdit)],
+    before: &[Email],
+    outcomes: &mut [Result<(), SetError>],
+) -> Result<(), MethodError> {
+    let mail = &operation.mail;
+    let rights = mail.rights.email_rights();
+    let edited = mail.emails.edit(edits.to_vec(), operation.required_state, rights).await;
+    let pending = outcomes.iter_mut().filter(|outcome| outcome.is_ok());
+    let edited = match operation.escalate_error(edited.map_err(SetError::from))? {
+        Ok(edited) => edited,
+        Err(error) => {
+            pending.for_each(|outcome| *outcome = Err(error.clone()));
+            return Ok(());
+        }
+    };
+    for (outcome, done) in pending.zip(&edited.value.outcomes) {
+        *outcome = done.map(drop).map_err(to_set_error);
+    }
+    if journal::is_enabled(&mail.account.owner) {
+        for entry in journal::entries_for_edits(before, edits, &edited.value, decode_text) {
+            mail.record_journal_entry(entry).await;
+        }
+    }
+    operation.record_change(edited.state);
+    Ok(())
 }
 
 fn to_set_error(error: EditError) -> SetError {
