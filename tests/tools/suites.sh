@@ -27,4 +27,4 @@ needs_root="test(/^(power_cut::|netns::tests::packets)/) | $(system_tests \
     mechanisms:: ntlm:: od_ package:: remote_storage:: renamed_branch:: sites:: tickets:: \
     browser::two_colleagues browser::a_new_domain_joins cluster::join_as_root faults::full_disk_moves_store_leadership \
     node::a_full_disk pop3_clients::a_domain_user)"
-needs_minio=$(system_tests places::s3_backend_works_with_minio)
+needs_minio=$(system_tests remote_storage::s3_backend_works_with_minio)
