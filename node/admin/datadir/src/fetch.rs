@@ -164,14 +164,16 @@ mod tests {
 
     #[tokio::test]
     async fn remote_only_policy_rejects_local_addresses() {
-        for host in
-            ["127.0.0.1", "localhost", "[::1]", "[::ffff:127.0.0.1]", "169.254.1.1", "0.0.0.0"]
-        {
-            let error = open(&format!("http://{host}:9/file"), AddressPolicy::RemoteOnly)
-                .await
-                .err()
-                .unwrap();
+        let url = server(vec!["HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx"]).await;
+        for host in ["127.0.0.1", "localhost", "[::ffff:127.0.0.1]"] {
+            let url = url.replace("127.0.0.1", host);
+            let error = open(&url, AddressPolicy::RemoteOnly).await.err().unwrap();
             assert!(format!("{error:#}").contains("cannot be reached"), "{host}: {error:#}");
+        }
+        // The server is reachable, so the policy caused these errors.
+        assert!(open(&url, AddressPolicy::Any).await.is_ok());
+        for address in ["::1", "169.254.1.1", "fe80::1", "0.0.0.0", "::"] {
+            assert!(!AddressPolicy::RemoteOnly.allows(address.parse().unwrap()), "{address}");
         }
         assert!(AddressPolicy::RemoteOnly.allows("192.0.2.1".parse().unwrap()));
     }
