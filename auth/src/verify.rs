@@ -5,7 +5,7 @@
 //! | --- | --- |
 //! | `password` | Passwords, verified with Argon2id or by the user's external directory |
 //! | `app_password` | App passwords, each generated for one client |
-//! | `verify_second_factor` | TOTP and recovery codes |
+//! | `second_factor` | TOTP and recovery codes |
 //! | `kerberos`, `keytab`, `spnego` | Kerberos tickets |
 //! | `ntlm` | NTLMv2 responses |
 //! | `scram` | SCRAM-SHA-256 proofs |

@@ -281,7 +281,8 @@ impl Membership {
         found.map(|domain| domain.id).ok_or(MembershipError::NoDomain)
     }
 
-    /// Returns the existing source for this directory, updated from the request, or a new one.
+    /// Returns the sync configuration for the joined Active Directory domain: the existing one,
+    /// updated from the request, or a new one.
     fn source_spec(
         &self,
         request: &JoinRequest,

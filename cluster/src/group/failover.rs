@@ -30,7 +30,7 @@ pub(crate) fn watch_peer_deaths(network: &dyn Network, groups: WeakGroupRegistry
     network.watch(std::sync::Arc::new(move |peer, hint| {
         if hint == PeerEvent::Died {
             for group in groups.all().into_iter().filter(|group| group.leader() == Some(peer)) {
-                // Every connection to the leader reports the same hint.
+                // Each connection reports the death, but only one failover may start.
                 if !group.inner.failover_pending.swap(true, Ordering::Relaxed) {
                     let spawner = group.inner.env.spawner.clone();
                     let task = async move {

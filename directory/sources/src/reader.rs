@@ -345,7 +345,8 @@ impl SourceReader {
         }
     }
 
-    /// Returns whether this is certainly the database on which the previous sync ended.
+    /// Returns whether the connected server is known to have the same copy of the external
+    /// directory that the previous sync read.
     pub(crate) fn is_same_database(&self) -> bool {
         match self {
             Self::ActiveDirectory(reader) => reader.same_database,

@@ -1,5 +1,5 @@
 //! The server side of an NTLMv2 exchange (MS-NLMP §3.2.5). This module performs no I/O and does not
-//! read the clock.
+//! read the clock. It rejects LM and NTLMv1 responses.
 
 use std::time::Duration;
 

@@ -37,7 +37,7 @@ impl<'a> AddressPrecedence<'a> {
         found: &[EntryRef<'_>],
     ) -> Self {
         let mut claims: HashMap<_, StrongestClaims> = HashMap::new();
-        // Below the level of `FromSource` there is nowhere to record an omitted address.
+        // Below the level of `SourceAttributes` there is nowhere to record an omitted address.
         let found = if config.mail_attributes { found } else { &[] };
         for entry in found.iter().filter_map(|found| list.get(found.index)) {
             let in_use = source_state(&entry).is_in_use();

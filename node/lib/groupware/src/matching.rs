@@ -22,7 +22,7 @@ const MAX_ALARM_REPEATS: i64 = 100;
 const MAX_ALARMS: usize = 200;
 
 /// Returns the range that an object must overlap in order to match. The store preselects objects by
-/// comparing it with their [`Facts`](posthouse_mime::Facts).
+/// comparing it with their [`posthouse_mime::ObjectMetadata`].
 pub fn candidate_range(filter: &ComponentFilter) -> TimeRange {
     let everything = TimeRange { from: i64::MIN, to: i64::MAX };
     // An alarm can trigger weeks before its event.

@@ -149,8 +149,8 @@ replies! {
     RelayDenied = 550, "5.7.1", "relaying denied";
     /// The From or Sender field contains an address that the user does not own.
     FromNotOwned = 550, "5.7.1", "From or Sender is not an address of yours";
-    /// The account is restricted to its own domain, and the address resolves to an external
-    /// recipient.
+    /// The account is restricted to its own domain, and the address resolves to a recipient in
+    /// another domain, whether local or remote.
     OwnDomainOnly = 550, "5.7.1", "your account sends mail inside its own domain only, and this address leads outside";
     /// The list or user accepts mail only from certain senders, and the authenticated sender is not
     /// among them.

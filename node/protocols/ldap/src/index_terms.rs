@@ -58,8 +58,8 @@ impl IndexTerms {
 }
 
 impl CompiledFilter {
-    /// Returns whether the filter tests only names, addresses, telephone numbers and kinds, which
-    /// are short values stored in the entry itself.
+    /// Returns whether the filter tests only names, addresses, telephone numbers and object
+    /// classes, which are short values stored in the entry itself.
     pub(crate) fn is_cheap(&self) -> bool {
         match self {
             Self::And(parts) | Self::Or(parts) => parts.iter().all(Self::is_cheap),

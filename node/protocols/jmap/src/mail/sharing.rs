@@ -40,7 +40,7 @@ pub(super) fn share_with(mail: &MailAccount, folder: FolderId) -> Object {
 }
 
 /// Parses `shareWith` into an access level for each sharee. A new sharee must be visible to the
-/// viewer in the address book.
+/// authenticated user in the address book.
 pub(super) fn parse_share_with(
     mail: &MailAccount,
     existing: &[Share],
