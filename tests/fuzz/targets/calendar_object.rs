@@ -1,6 +1,6 @@
 //! Fuzzes calendar objects. See [`posthouse_groupware::fuzz::calendar`].
 #![no_main]
 
-use posthouse_groupware::fuzz::{CALENDARS, calendar};
+use posthouse_groupware::fuzz::{CALENDAR_SEEDS, calendar};
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(CALENDARS), |data: &[u8]| calendar(data));
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(CALENDAR_SEEDS), |data: &[u8]| calendar(data));

@@ -2,9 +2,9 @@
 //! [`posthouse_dav::fuzz`].
 #![no_main]
 
-use posthouse_dav::fuzz::{headers, mkcol, path, posted, propfind, proppatch, report, seeds, xml};
+use posthouse_dav::fuzz::{headers, mkcol, path, propfind, proppatch, report, seeds, sharing, xml};
 
-const PARSERS: [fn(&[u8]); 8] = [xml, propfind, proppatch, mkcol, report, posted, path, headers];
+const PARSERS: [fn(&[u8]); 8] = [xml, propfind, proppatch, mkcol, report, sharing, path, headers];
 
 /// Returns the inputs of the unit tests, once for each parser.
 fn begin() -> Vec<Vec<u8>> {

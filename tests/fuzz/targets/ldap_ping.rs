@@ -2,6 +2,6 @@
 //! [`posthouse_sources::fuzz::ping_response`].
 #![no_main]
 
-use posthouse_sources::fuzz::{PONG, pong};
+use posthouse_sources::fuzz::{PING_RESPONSE, ping_response};
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed([PONG]), |data: &[u8]| pong(data));
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed([PING_RESPONSE]), |data: &[u8]| ping_response(data));

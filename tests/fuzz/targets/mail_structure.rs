@@ -2,11 +2,11 @@
 //! offsets. For the searchable text, see [`posthouse_store::fuzz::search`].
 #![no_main]
 
-use posthouse_store::{Part, Structure};
+use posthouse_store::{BodyPart, MessageStructure};
 
 /// Checks the depth and offsets of a part, and returns the number of parts in its subtree.
-fn check(part: &Part, length: usize, depth: usize) -> usize {
-    assert!(depth <= Structure::MAX_DEPTH + 1, "too deep");
+fn check(part: &BodyPart, length: usize, depth: usize) -> usize {
+    assert!(depth <= MessageStructure::MAX_DEPTH + 1, "too deep");
     assert!(part.header <= part.body && part.body <= part.end && part.end as usize <= length);
     let inner = part.message.iter().map(|message| &message.root);
     let counts = part.children.iter().chain(inner).map(|child| {
@@ -23,8 +23,8 @@ const SEEDS: &[&str] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    let structure = Structure::parse(data);
-    assert!(check(&structure.root, data.len(), 0) <= Structure::MAX_PARTS + 1, "too many parts");
+    let structure = MessageStructure::parse(data);
+    assert!(check(&structure.root, data.len(), 0) <= MessageStructure::MAX_PARTS + 1, "too many parts");
     posthouse_store::fuzz::gist(data);
     posthouse_store::fuzz::search(data);
 });
