@@ -1,4 +1,4 @@
-//! Serves the pages and static files of the web UI.
+//! Serves the HTML documents and static files of the web UI.
 
 use std::{borrow::Cow, collections::HashMap, io::Write};
 
@@ -29,7 +29,7 @@ pub struct StaticFile {
     pub sha256: [u8; 32],
 }
 
-/// The pages and static files of the admin console and webmail.
+/// The HTML documents and static files of the admin console and webmail.
 pub struct WebUi {
     lookup: fn(&str) -> Option<StaticFile>,
     admin_html: String,
@@ -51,7 +51,7 @@ impl WebUi {
     }
 
     /// Serves the static file at the request's path. Any other path outside `assets/` gets the
-    /// response of `page`, because the pages route on the client.
+    /// response of `page`, because the web UI routes on the client.
     pub async fn serve(&self, request: &Parts, page: impl FnOnce() -> Response) -> Response {
         if !matches!(request.method, Method::GET | Method::HEAD) {
             return StatusCode::METHOD_NOT_ALLOWED.into_response();

@@ -1,7 +1,7 @@
 //! The HTTP listener, and the routes and middleware that do not depend on the admin API.
 //!
 //! [`serve()`] serves any router on a socket with TLS, and attaches a [`Peer`] to each request.
-//! [`WebUi`] serves the pages that the binary embeds. Protocols that run over HTTP authenticate
+//! [`WebUi`] serves the files that the binary embeds. Protocols that run over HTTP authenticate
 //! with [`login`] and are mounted as in [`with_dav`]. Autodiscover, the MTA-STS policy, the KDC
 //! proxy and Apple configuration profiles ([`profile`]) are implemented here.
 #![forbid(unsafe_code)]
