@@ -97,7 +97,7 @@ mod tests {
         assert_eq!(
             backoff.active_reason(&controller, now + BACKOFF.delay(0)),
             None,
-            "it begins anew"
+            "the backoff did not restart"
         );
     }
 }
