@@ -626,22 +626,6 @@ impl ListArguments {
 }
 
 impl CliSession {
-    pub(super) async fn get(&self, path: &str) -> Result<Value> {
-        self.client.call(Method::GET, path, None).await
-    }
-
-    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value> {
-        self.client.call(Method::POST, path, Some(body)).await
-    }
-
-    pub(super) async fn put(&self, path: &str, body: &Value) -> Result<Value> {
-        self.client.call(Method::PUT, path, Some(body)).await
-    }
-
-    pub(super) async fn delete(&self, path: &str) -> Result<Value> {
-        self.client.call(Method::DELETE, path, None).await
-    }
-
     pub(super) async fn list(
         &self,
         kind: &str,

@@ -27,6 +27,7 @@ pub mod backup;
 mod backup_target;
 mod calendars;
 mod certificate;
+mod client;
 mod cluster;
 mod cluster_operation;
 mod cluster_status;

@@ -8,6 +8,10 @@ use super::CliSession;
 /// A table column: its heading and the JSON key of its values.
 pub(super) type Column = (&'static str, &'static str);
 
+/// A table column: its heading and a function that selects its value, such as
+/// `|user| json!(user.name)`.
+pub(super) type TableColumn<T> = (&'static str, fn(&T) -> Value);
+
 /// The maximum width of a cell in characters. Longer values are truncated.
 const MAX_CELL_WIDTH: usize = 60;
 
@@ -33,6 +37,31 @@ impl CliSession {
             value.get("total").and_then(Value::as_u64).filter(|total| *total > shown)
         {
             say!("({shown} of {total})");
+        }
+        Ok(())
+    }
+
+    /// Prints `rows` as a table or, with `--json`, the `response` that they came from. `total` is
+    /// the length of the whole list if the rows are one page of it.
+    pub(super) fn print_rows<T>(
+        &self,
+        response: &Value,
+        rows: &[T],
+        total: Option<usize>,
+        columns: &[TableColumn<T>],
+    ) -> Result<()> {
+        if self.json {
+            return print_json(response);
+        }
+        if rows.is_empty() {
+            say!("(none)");
+            return Ok(());
+        }
+        let headings = columns.iter().map(|(heading, _)| (*heading).to_owned()).collect();
+        let cells = |row| columns.iter().map(|(_, select)| truncated(&select(row))).collect();
+        print_table(&std::iter::once(headings).chain(rows.iter().map(cells)).collect::<Vec<_>>());
+        if let Some(total) = total.filter(|total| *total > rows.len()) {
+            say!("({} of {total})", rows.len());
         }
         Ok(())
     }
@@ -115,7 +144,12 @@ fn print_fields(value: &Value, indent: usize) {
 
 fn cell(row: &Value, key: &str) -> String {
     let pointer = format!("/{}", key.replace('.', "/"));
-    let mut text = row.pointer(&pointer).map(text).unwrap_or_default();
+    row.pointer(&pointer).map(truncated).unwrap_or_default()
+}
+
+/// Formats a value for a table cell.
+fn truncated(value: &Value) -> String {
+    let mut text = text(value);
     if text.chars().count() > MAX_CELL_WIDTH {
         text = text.chars().take(MAX_CELL_WIDTH - 1).chain(['…']).collect();
     }
