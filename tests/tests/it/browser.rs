@@ -23,10 +23,12 @@ fn run(command: &mut Command, what: &str) -> Result<()> {
     Ok(())
 }
 
+/// Linux divides processor time among sessions first, and then among their threads. Without a session
+/// of its own, Playwright's one thread would compete with dozens of busy threads of other tests.
 fn scenarios(file: &str) -> Command {
-    let mut command = Command::new("node");
+    let mut command = Command::new("setsid");
     command
-        .args(["--test", "--test-concurrency=1", "--test-timeout=600000", file])
+        .args(["--wait", "node", "--test", "--test-concurrency=1", "--test-timeout=600000", file])
         .current_dir(folder());
     command
 }
