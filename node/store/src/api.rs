@@ -7,6 +7,8 @@ use posthouse_cluster::{GroupId, Timestamp};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+pub(crate) const DAY_MILLIS: u64 = 24 * 3600 * 1000;
+
 /// Identifies a mailbox, which holds all folders of one owner. It is the id of the owning account,
 /// so it survives renames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -342,6 +344,11 @@ pub enum SpoolOutcome {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message(pub Bytes);
 
+impl Message {
+    pub(crate) const MAX_INLINE_SIZE: usize = 16 * 1024;
+    pub(crate) const MAX_SIZE: usize = 256 << 20;
+}
+
 impl std::fmt::Debug for Message {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Message({} bytes)", self.0.len())
@@ -389,4 +396,26 @@ impl Query {
     pub const MAX_DEPTH: usize = 100;
     /// The maximum number of criteria in one query.
     pub const MAX_NODES: usize = 8192;
+}
+
+impl MailboxId {
+    const MIGRATION_STATE_PREFIX: &[u8] = b"moving";
+
+    /// Returns the id of an ownerless mailbox in which a migration from another server records what
+    /// it has imported.
+    pub fn migration_state(key: &[u8]) -> Self {
+        let mut bytes = [0; 16];
+        let hash = blake3::hash(key);
+        bytes.iter_mut().zip(Self::MIGRATION_STATE_PREFIX.iter().chain(hash.as_bytes())).for_each(
+            |(to, from)| {
+                *to = *from;
+            },
+        );
+        Self(uuid::Uuid::from_bytes(bytes))
+    }
+
+    /// Returns whether this id identifies a migration state mailbox.
+    pub fn is_migration_state(self) -> bool {
+        self.0.as_bytes().starts_with(Self::MIGRATION_STATE_PREFIX)
+    }
 }

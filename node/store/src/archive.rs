@@ -6,23 +6,18 @@
 //! and backups need no special handling for the archive. Only the requests in this module modify a
 //! volume.
 
-mod capture;
+mod journaling;
+mod provenance;
 mod record;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
 use posthouse_cluster::{GroupId, Timestamp};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{
-    BodyHash, FolderId, MailboxId, Message, ModSeq, Request, Response, StoreError, Stores, Uid,
-    UidSet,
-};
-pub(crate) use capture::MessageOrigin;
-pub use capture::{
-    ArchiveCapture, IncomingMessage, Provenance, RecipientTarget, ResolvedRecipient,
-};
+use crate::{BodyHash, FolderId, MailboxId, Message, ModSeq, Uid, UidSet};
+pub(crate) use journaling::MessageOrigin;
+pub use provenance::{IncomingMessage, Provenance, RecipientTarget, ResolvedRecipient};
 pub use record::{
     ArchiveEnvelope, ArchiveFilter, ArchiveParty, ArchiveRecipient, ArchiveRecord, ChainGap,
     Direction, RecordContent,
@@ -87,7 +82,7 @@ impl std::fmt::Display for Month {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
     pub id: MailboxId,
-    /// The store that holds the volume. [`Stores::store_of`] cannot locate volumes.
+    /// The store that holds the volume. [`crate::Stores::store_of`] cannot locate volumes.
     pub store: GroupId,
     /// The folder that holds the messages.
     pub folder: FolderId,
@@ -112,13 +107,21 @@ pub struct ArchiveRow {
     pub at: Timestamp,
     /// The hash of the encoded record.
     pub link: BodyHash,
-    /// The encoded record. If it is `None`, it must be fetched with [`Request::Body`].
+    /// The encoded record. If it is `None`, it must be fetched with [`crate::Request::Body`].
     pub bytes: Option<Bytes>,
     /// The hash of the message with the same number.
     pub message: Option<BodyHash>,
 }
 
-/// The operations of [`Request::Archive`].
+/// Selects one message of a request for archiving.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ArchiveCapture {
+    /// The zero-based index of the message within the request.
+    pub message: u32,
+    pub envelope: ArchiveEnvelope,
+}
+
+/// The operations of [`crate::Request::Archive`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ArchiveQuery {
     /// Lists the volumes. Returns [`ArchiveResponse::Volumes`].
@@ -132,19 +135,19 @@ pub enum ArchiveQuery {
         ascending: bool,
         /// Omits records that are known not to match.
         filter: Option<Box<ArchiveFilter>>,
-        /// The maximum number of records, capped at [`Request::MAX_ITEMS`].
+        /// The maximum number of records, capped at [`crate::Request::MAX_ITEMS`].
         limit: u32,
     },
 }
 
-/// The operations of [`Request::ChangeArchive`]. Each returns [`Response::Done`].
+/// The operations of [`crate::Request::ChangeArchive`]. Each returns [`crate::Response::Done`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ArchiveChange {
     /// Erases messages with their records and appends a record of the erasure. Refused with
     /// [`crate::Refusal::PreconditionFailed`] unless all of them exist.
     Erase {
         volume: MailboxId,
-        /// The record numbers, at most [`Request::MAX_ITEMS`].
+        /// The record numbers, at most [`crate::Request::MAX_ITEMS`].
         numbers: Vec<Uid>,
         /// The gaps that the erasure leaves in the hash chain.
         gaps: Vec<ChainGap>,
@@ -184,42 +187,6 @@ pub enum ArchiveResponse {
         /// The record numbers that have not been examined yet.
         rest: UidSet,
     },
-}
-
-impl Stores {
-    /// Returns the volumes of all stores, oldest month first. Fails unless every store responds,
-    /// except for stores that are permanently lost.
-    pub async fn volumes(&self) -> Result<Vec<Volume>, StoreError> {
-        let mut all = self.volume_copies().await?;
-        all.dedup_by_key(|volume| volume.id);
-        Ok(all)
-    }
-
-    /// Like [`Stores::volumes`], but lists both copies of a volume that is being moved to another
-    /// store, the more complete copy first.
-    pub async fn volume_copies(&self) -> Result<Vec<Volume>, StoreError> {
-        if self.level() < ARCHIVE_LEVEL {
-            return Ok(Vec::new());
-        }
-        let list_volumes = async |store: GroupId| match self
-            .request_in(store, Request::Archive(ArchiveQuery::Volumes))
-            .await?
-        {
-            Response::Archive(ArchiveResponse::Volumes(found)) => {
-                Ok(found.into_iter().map(move |volume| Volume { store, ..volume }))
-            }
-            other => Err(StoreError::Unavailable(format!("a wrong answer: {other:?}"))),
-        };
-        let mut all = Vec::new();
-        for found in
-            join_all(self.all().into_iter().filter(|one| !self.is_lost(*one)).map(list_volumes))
-                .await
-        {
-            all.extend(found?);
-        }
-        all.sort_by_key(|volume| (volume.id, std::cmp::Reverse((volume.last, volume.modseq))));
-        Ok(all)
-    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{MailboxId, recoverable_items::DAY_MILLIS};
+use crate::{MailboxId, api::DAY_MILLIS};
 
 tokio::task_local! {
     static ACTOR: Actor;

@@ -28,7 +28,7 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{Connection, OpenFlags};
 
 use crate::{
-    FolderId, MailboxId, bodylog::BodyLog, error::OperationError, machine::DATABASE_FILE, read,
+    FolderId, MailboxId, bodylog::BodyLog, error::OperationError, read, schema::DATABASE_FILE,
 };
 use index::{MailboxIndex, StoreSnapshot};
 pub(crate) use maintenance::IndexTask;

@@ -13,7 +13,9 @@ mod command;
 mod default_folders;
 mod emails;
 mod error;
+mod fail_points;
 mod flags;
+mod folder_names;
 mod full_text;
 #[doc(hidden)]
 pub mod fuzz;
@@ -33,7 +35,9 @@ mod shared_mailbox_audit;
 mod sort;
 mod spam_feedback;
 mod special_use;
+mod status;
 mod store;
+mod stored_body;
 mod stores;
 mod structures;
 mod submissions;
@@ -49,6 +53,7 @@ pub use audit_log::*;
 pub use command::proposed_at;
 pub use default_folders::{DEFAULT_OBJECT_FOLDERS, PUBLIC_FOLDERS};
 pub use emails::*;
+pub use fail_points::FAIL_POINTS;
 pub use full_text::{FullTextQuery, SearchField};
 pub use moves::*;
 pub use objects::*;
@@ -61,10 +66,9 @@ pub use response::*;
 pub use shared_mailbox_audit::SharedMailboxAuditEntry;
 pub use sort::*;
 pub use spam_feedback::{FeedbackAction, SpamFeedback};
-pub use store::{
-    FAIL_POINTS, GcReport, ReplicaState, ScrubReport, Store, StoreOptions, StoreTotals,
-};
-pub use stores::{StoreLocator, Stores};
+pub use status::{ReplicaState, StoreTotals};
+pub use store::{GcReport, ScrubReport, Store, StoreOptions};
+pub use stores::{RecoverableItemsError, StoreLocator, Stores};
 pub use submissions::*;
 
 /// Stored types that are exported only for the golden-file tests.

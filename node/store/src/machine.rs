@@ -10,7 +10,6 @@ pub(crate) mod fuzz;
 mod items;
 mod mailboxes;
 mod moves;
-pub(crate) mod names;
 mod objects;
 mod recoverable_items;
 mod response_cache;
@@ -22,7 +21,7 @@ mod transfer;
 pub(crate) use emails::has_expired_uploads;
 #[cfg(test)]
 pub(crate) use emails::{MAX_EVENTS, MAX_FOLDER_EVENTS};
-pub(crate) use moves::{export::export, missing_mailbox_refusal};
+pub(crate) use moves::export::export;
 pub(crate) use submissions::submissions;
 #[cfg(test)]
 pub(crate) use sweep::BATCH_SIZE;
@@ -43,22 +42,19 @@ use posthouse_cluster::{
 use rusqlite::Connection;
 use tokio::sync::broadcast;
 
-use names::NameLimits;
-
 use crate::{
     BodyHash, Event, FAIL_POINTS, FolderId, MailboxId, Refusal, Request, Response,
     bodylog::BodyLog,
     command::{Command, NewBody, encode_response},
     error::{OperationError, OperationResult, into_response},
+    folder_names::{self, NameLimits},
     missing_bodies::MissingBodies,
-    rows::{FolderRow, MailboxRow, cached, signed},
-    schema::MIGRATIONS,
+    rows::{FolderRow, MailboxRow, cached, moves::missing_mailbox_refusal, signed},
+    schema::{DATABASE_FILE, MIGRATIONS},
 };
 
 /// The number of prepared statements that are cached.
 const STATEMENT_CACHE_SIZE: usize = 256;
-/// The name of the database file in the store's directory and in snapshots.
-pub(crate) const DATABASE_FILE: &str = "store.db";
 
 pub(crate) struct StoreMachine {
     database: Database,
@@ -312,7 +308,7 @@ impl ApplyContext<'_> {
             }
             Some(mailbox) if mailbox.frozen => Err(Refusal::Moving(id).into()),
             Some(mailbox) => Ok(mailbox),
-            None => Err(moves::missing_mailbox_refusal(self.db, id)?.into()),
+            None => Err(missing_mailbox_refusal(self.db, id)?.into()),
         }
     }
 
@@ -327,7 +323,7 @@ impl ApplyContext<'_> {
     }
 
     fn folder_named(&self, mailbox: &MailboxRow, name: &str) -> Result<FolderRow, OperationError> {
-        let name = names::normalise(name).ok_or(Refusal::NoSuchFolder)?;
+        let name = folder_names::normalise(name).ok_or(Refusal::NoSuchFolder)?;
         Ok(FolderRow::by_name(self.db, mailbox, &name)?.ok_or(Refusal::NoSuchFolder)?)
     }
 

@@ -22,12 +22,14 @@ mod driver;
 mod emails;
 mod lost_store;
 mod progress;
+mod rate_limit;
 mod reclaim;
 mod registry;
 mod runner;
 
-pub use driver::{MoveDriver, MoveError, MoveOutcome, MoveRateLimit};
+pub use driver::{MoveDriver, MoveError, MoveOutcome};
 pub use progress::{MovePhase, MoveProgress};
+pub use rate_limit::MoveRateLimit;
 pub use reclaim::MailboxReclaimer;
 pub use registry::{
     MoveRegistry, MoveRequest, MoveStatus, MoveTransition, StoreClient, TransitionError,

@@ -8,7 +8,7 @@ use posthouse_cluster::Group;
 
 use crate::{
     BodyHash, Call, EmailChange, Message, MessageStructure, MoveChunk, MoveStep, ObjectChange,
-    Refusal, Request, Store,
+    Refusal, Request,
     command::{Command, NewBody},
     read, structures,
 };
@@ -68,7 +68,7 @@ pub(crate) fn prepare(mut call: Call) -> Result<PreparedCommand, PrepareError> {
     let mut bodies = Vec::with_capacity(messages.len());
     for Message(bytes) in messages {
         let mut body = describe(&bytes)?;
-        if bytes.len() <= Store::INLINE_BODY && bytes.len() <= inline_budget {
+        if bytes.len() <= Message::MAX_INLINE_SIZE && bytes.len() <= inline_budget {
             inline_budget -= bytes.len();
             body.inline = Some(bytes);
         } else {
@@ -128,8 +128,8 @@ fn check_limits(messages: &[Message]) -> Result<(), Refusal> {
     if messages.len() > Request::MAX_MESSAGES {
         return Err(Refusal::Limit(format!("{} messages at once", Request::MAX_MESSAGES)));
     }
-    if messages.iter().any(|message| message.0.len() > Store::MAX_MESSAGE) {
-        return Err(Refusal::Limit(format!("{} bytes in a message", Store::MAX_MESSAGE)));
+    if messages.iter().any(|message| message.0.len() > Message::MAX_SIZE) {
+        return Err(Refusal::Limit(format!("{} bytes in a message", Message::MAX_SIZE)));
     }
     Ok(())
 }

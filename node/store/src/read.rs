@@ -2,6 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod audit_log;
+mod candidates;
 pub(crate) mod emails;
 mod envelope_search;
 mod flag_cache;
@@ -27,18 +28,20 @@ use crate::{
     BodyHash, DeliveryId, Folder, FolderId, Item, ItemParts, MailboxId, ModSeq, Refusal, Request,
     Response, SpoolEntry, SpoolId, UidSet,
     error::OperationError,
-    machine::missing_mailbox_refusal,
-    rows::{FolderRow, ItemRow, MailboxRow, cached, signed, unsigned},
+    rows::{
+        FolderRow, ItemRow, MailboxRow, cached, moves::missing_mailbox_refusal, signed, unsigned,
+    },
+    stored_body::StoredBody,
     unicode_names,
 };
+pub(crate) use candidates::Candidates;
 use flag_cache::FlagCache;
 pub(crate) use header_cache::{FolderHeaders, HeaderCache};
 pub(crate) use keywords::keywords;
 pub(crate) use lru::LruCache;
 pub(crate) use objects::{object_changes, object_folder, object_folders, objects, properties};
 pub(crate) use search::{
-    Candidates, body_substrings, candidates, fields_for_query, load_undecided, matches_message,
-    prepare_query,
+    body_substrings, candidates, fields_for_query, load_undecided, matches_message, prepare_query,
 };
 pub(crate) use sort::{fields_for_sort as sort_fields, fields_for_threading, sorted, threaded};
 use uid_cache::UidCache;
@@ -55,15 +58,6 @@ pub(crate) struct ReadCaches {
     pub(crate) flags: FlagCache,
     pub(crate) headers: HeaderCache,
     pub(crate) queries: emails::QueryCache,
-}
-
-/// A body as the database stores it.
-#[derive(Clone)]
-pub(crate) enum StoredBody {
-    /// The body is inline and has not been verified yet.
-    Inline(BodyHash, Bytes),
-    /// The body is in the body log.
-    Logged(BodyHash),
 }
 
 pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, OperationError> {
@@ -376,14 +370,6 @@ pub(crate) fn inline_body(db: &Connection, hash: BodyHash) -> Result<Option<Byte
     let bytes: Option<Vec<u8>> =
         cached(db, sql)?.query_row([&hash.0], |row| row.get(0)).optional()?;
     Ok(bytes.map(Bytes::from))
-}
-
-impl StoredBody {
-    pub(crate) fn hash(&self) -> BodyHash {
-        match self {
-            Self::Inline(hash, _) | Self::Logged(hash) => *hash,
-        }
-    }
 }
 
 /// Returns a page of inline bodies in ascending row order, for scrubbing.

@@ -7,11 +7,9 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AuditLogPage, AuditLogQuery, BodyHash, EmailChange, Flags, FolderChange, FolderId, FolderUse,
-    MessageSummary, ObjectChange, Quota, Refusal, Request, StoreError, Uid, UidSet,
+    AuditLogPage, AuditLogQuery, BodyHash, Flags, FolderId, FolderUse, MessageSummary, Quota, Uid,
+    UidSet, api::DAY_MILLIS,
 };
-
-pub(crate) const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
 /// The retention settings for the recoverable items of a mailbox, as configured in the directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,7 +144,7 @@ pub struct RecoverablePage {
     pub next: Option<(Timestamp, RecoverableItemId)>,
 }
 
-/// The operations of [`Request::Recoverable`].
+/// The operations of [`crate::Request::Recoverable`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RecoverableQuery {
     /// Lists recoverable items. Returns [`RecoverableResponse::Items`].
@@ -169,7 +167,7 @@ pub enum RecoverableQuery {
     ArrivedBefore { folder: FolderId, before: Timestamp },
 }
 
-/// The operations of [`Request::ChangeRecoverable`].
+/// The operations of [`crate::Request::ChangeRecoverable`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RecoverableChange {
     /// Recovers a batch of items. Returns [`RecoverableResponse::Processed`].
@@ -186,7 +184,7 @@ pub enum RecoverableChange {
     /// Records that all current items of these folders have arrived by now. An empty list selects
     /// all folders.
     RecordArrivals(Vec<FolderId>),
-    /// Deletes a mail folder. Refused with [`Refusal::FolderInUse`] unless the folder is empty.
+    /// Deletes a mail folder. Refused with [`crate::Refusal::FolderInUse`] unless the folder is empty.
     RemoveEmpty(FolderId),
 }
 
@@ -236,69 +234,4 @@ pub enum RecoverableResponse {
     AuditLog(AuditLogPage),
     AgedItems(AgedItems),
     Processed(RecoveryResult),
-}
-
-/// An error from an operation on recoverable items or the audit log.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum RecoverableItemsError {
-    /// The cluster level is below [`Request::RECOVERABLE_ITEMS_LEVEL`].
-    #[error("there is no bin until all nodes run a release that knows it: update them")]
-    LevelTooLow,
-    #[error(transparent)]
-    Refused(#[from] Refusal),
-    #[error(transparent)]
-    Store(#[from] StoreError),
-}
-
-impl Request {
-    /// The minimum cluster level for recoverable items and the audit log.
-    pub const RECOVERABLE_ITEMS_LEVEL: u32 = 12;
-
-    /// Returns the innermost request, without the audit and archive wrappers.
-    pub fn inner(&self) -> &Self {
-        match self {
-            Self::Audited { request, .. } | Self::Archived { request, .. } => request.inner(),
-            request => request,
-        }
-    }
-
-    pub(crate) fn inner_mut(&mut self) -> &mut Self {
-        match self {
-            Self::Audited { request, .. } | Self::Archived { request, .. } => request.inner_mut(),
-            request => request,
-        }
-    }
-
-    /// Returns whether the request may create recoverable items.
-    pub(crate) fn deletes(&self) -> bool {
-        match self {
-            Self::Expunge { .. } | Self::Remove { .. } | Self::DiscardFolder { .. } => true,
-            Self::ChangeFolder { change, .. } => matches!(change, FolderChange::Discard { .. }),
-            Self::ChangeEmails { change: EmailChange::Edit { edits, .. }, .. } => {
-                edits.iter().any(|(_, edit)| matches!(edit, crate::EmailEdit::Destroy))
-            }
-            Self::ChangeObjects { change, .. } => matches!(
-                change,
-                ObjectChange::Remove { .. }
-                    | ObjectChange::DiscardFolder { .. }
-                    | ObjectChange::Move { replace: true, .. }
-            ),
-            _ => false,
-        }
-    }
-
-    /// Returns whether the request needs the actor and the retention settings.
-    pub fn is_audited(&self) -> bool {
-        let moves =
-            |edit: &crate::EmailEdit| matches!(edit, crate::EmailEdit::Update { to: Some(_), .. });
-        self.deletes()
-            || match self {
-                Self::Move { .. } | Self::ChangeRecoverable { .. } => true,
-                Self::ChangeFolder { change, .. } => matches!(change, FolderChange::Rename { .. }),
-                Self::ChangeEmails { change: EmailChange::Edit { edits, .. }, .. } => {
-                    edits.iter().any(|(_, edit)| moves(edit))
-                }
-                _ => false,
-            }
-    }
 }

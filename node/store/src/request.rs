@@ -546,3 +546,56 @@ pub struct DsnMessage {
     pub relay: Vec<RelayRecipient>,
     pub message: Message,
 }
+
+impl Request {
+    /// The minimum cluster level for recoverable items and the audit log.
+    pub const RECOVERABLE_ITEMS_LEVEL: u32 = 12;
+
+    /// Returns the innermost request, without the audit and archive wrappers.
+    pub fn inner(&self) -> &Self {
+        match self {
+            Self::Audited { request, .. } | Self::Archived { request, .. } => request.inner(),
+            request => request,
+        }
+    }
+
+    pub(crate) fn inner_mut(&mut self) -> &mut Self {
+        match self {
+            Self::Audited { request, .. } | Self::Archived { request, .. } => request.inner_mut(),
+            request => request,
+        }
+    }
+
+    /// Returns whether the request may create recoverable items.
+    pub(crate) fn deletes(&self) -> bool {
+        match self {
+            Self::Expunge { .. } | Self::Remove { .. } | Self::DiscardFolder { .. } => true,
+            Self::ChangeFolder { change, .. } => matches!(change, FolderChange::Discard { .. }),
+            Self::ChangeEmails { change: EmailChange::Edit { edits, .. }, .. } => {
+                edits.iter().any(|(_, edit)| matches!(edit, crate::EmailEdit::Destroy))
+            }
+            Self::ChangeObjects { change, .. } => matches!(
+                change,
+                ObjectChange::Remove { .. }
+                    | ObjectChange::DiscardFolder { .. }
+                    | ObjectChange::Move { replace: true, .. }
+            ),
+            _ => false,
+        }
+    }
+
+    /// Returns whether the request needs the actor and the retention settings.
+    pub fn is_audited(&self) -> bool {
+        let moves =
+            |edit: &crate::EmailEdit| matches!(edit, crate::EmailEdit::Update { to: Some(_), .. });
+        self.deletes()
+            || match self {
+                Self::Move { .. } | Self::ChangeRecoverable { .. } => true,
+                Self::ChangeFolder { change, .. } => matches!(change, FolderChange::Rename { .. }),
+                Self::ChangeEmails { change: EmailChange::Edit { edits, .. }, .. } => {
+                    edits.iter().any(|(_, edit)| moves(edit))
+                }
+                _ => false,
+            }
+    }
+}

@@ -1,6 +1,7 @@
 //! Database rows as Rust values, shared by the state machine and the readers.
 
 pub(crate) mod email;
+pub(crate) mod moves;
 pub(crate) mod object;
 pub(crate) mod recovery_folder;
 

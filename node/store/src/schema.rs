@@ -4,6 +4,9 @@
 
 use posthouse_cluster::sqlite::Migration;
 
+/// The name of the database file in the store's directory and in snapshots.
+pub(crate) const DATABASE_FILE: &str = "store.db";
+
 /// The schema migrations. A released migration is never edited, and new ones are only appended.
 pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Breaking(STEP_1),

@@ -27,10 +27,11 @@ use posthouse_cluster::{
 use tokio::sync::{Notify, Semaphore, broadcast};
 
 use crate::{
-    Call, EmailChange, Event, FolderChange, MoveStep, ObjectChange, Refusal, Request, RequestId,
-    Response, StoreError,
+    Call, EmailChange, Event, FolderChange, Message, MoveStep, ObjectChange, Refusal, Request,
+    RequestId, Response, StoreError,
     bodylog::{BodyLog, BodyLogError},
     command::decode_response,
+    fail_points::FAIL_POINTS,
     full_text::FullTextIndexes,
     machine::StoreMachine,
     missing_bodies::MissingBodies,
@@ -40,26 +41,13 @@ use crate::{
     rows::MailboxRow,
     unicode_names,
 };
-pub use fetch::ReplicaState;
 use full_text::FullText;
 pub(crate) use full_text::IndexingCoordinator;
 pub use maintenance::{GcReport, ScrubReport};
 use structures::StructureCache;
-pub use totals::StoreTotals;
 
 /// The number of change events by which a receiver may lag.
 pub(crate) const EVENT_CHANNEL_CAPACITY: usize = 4096;
-
-/// The fail points at which tests terminate the process, in the order in which a delivery passes
-/// them.
-pub const FAIL_POINTS: &[&str] = &[
-    "store-body-written",
-    "store-body-synced",
-    "store-body-staged",
-    "store-applying",
-    "store-applied",
-    "store-answered",
-];
 
 /// The options for opening a store.
 #[derive(Clone, Debug)]
@@ -133,9 +121,9 @@ struct Inner {
 
 impl Store {
     /// Bodies up to this size in bytes are embedded in the Raft command.
-    pub const INLINE_BODY: usize = 16 * 1024;
+    pub const INLINE_BODY: usize = Message::MAX_INLINE_SIZE;
     /// The maximum message size in bytes. Settings may lower it per protocol.
-    pub const MAX_MESSAGE: usize = 256 << 20;
+    pub const MAX_MESSAGE: usize = Message::MAX_SIZE;
     /// With less free disk space than this, writes fail with [`StoreError::Storage`], so that there
     /// is still space to maintain the data that has been accepted.
     pub const MIN_FREE_BYTES: u64 = 16 << 20;

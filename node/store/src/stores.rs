@@ -1,10 +1,13 @@
 //! Presents all stores of the cluster as one. The protocols use this instead of a single [`Store`].
 
+mod archive;
 mod events;
 mod locate;
+mod object_folders;
 mod recoverable_items;
 mod route;
 mod serve;
+mod submissions;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,6 +32,7 @@ use crate::{
 };
 use events::EventBuffer;
 pub use locate::StoreLocator;
+pub use recoverable_items::RecoverableItemsError;
 
 /// The time for which a call waits for an unresponsive store, which is longer than a leader
 /// election takes.

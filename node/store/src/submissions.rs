@@ -9,16 +9,11 @@
 use std::{net::IpAddr, time::Duration};
 
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use posthouse_cluster::{GroupId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    DeliveryId, Envelope, MailboxId, Message, RelayRecipient, Request, Response, StoreError, Stores,
-};
-
-/// The timeout for stores other than the mailbox's current one.
-const OTHER_STORE_TIMEOUT: Duration = Duration::from_secs(2);
+use crate::{DeliveryId, Envelope, MailboxId, Message, RelayRecipient};
 
 /// Whether a submission can be cancelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,7 +80,7 @@ pub struct SubmissionOptions {
     pub note: String,
 }
 
-/// The operations of [`Request::Submissions`].
+/// The operations of [`crate::Request::Submissions`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SubmissionQuery {
     /// Lists the submissions of one owner, oldest first.
@@ -100,7 +95,7 @@ pub enum SubmissionQuery {
     Due(Timestamp),
 }
 
-/// The operations of [`Request::ChangeSubmission`]. Each returns the submission without its notes.
+/// The operations of [`crate::Request::ChangeSubmission`]. Each returns the submission without its notes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum SubmissionChange {
     /// Accepts a message.
@@ -131,41 +126,6 @@ pub struct Submissions {
     pub all: Vec<(GroupId, Submission)>,
     /// A store that may have held the mailbox earlier did not respond.
     pub is_incomplete: bool,
-}
-
-impl Stores {
-    /// Returns an owner's submissions from all stores. Fails if the mailbox's current store does
-    /// not respond.
-    pub async fn submissions(
-        &self,
-        owner: MailboxId,
-        key: Option<u128>,
-        notes: bool,
-    ) -> Result<Submissions, StoreError> {
-        let (home, short_timeout) = (self.store_of(owner), self.with_timeout(OTHER_STORE_TIMEOUT));
-        let query_store = async |store: GroupId| {
-            let request = Request::Submissions(SubmissionQuery::ByOwner { owner, key, notes });
-            let response = match store == home {
-                true => Some(self.request_in(store, request).await),
-                false if self.is_reachable(store) => {
-                    Some(short_timeout.request_in(store, request).await)
-                }
-                false => None,
-            };
-            (store, response)
-        };
-        let mut found = Submissions::default();
-        for (store, response) in join_all(self.all().into_iter().map(query_store)).await {
-            match response {
-                Some(Ok(Response::Submissions(all))) => {
-                    found.all.extend(all.into_iter().map(|one| (store, one)));
-                }
-                Some(Err(error)) if store == home => return Err(error),
-                _ => found.is_incomplete = true,
-            }
-        }
-        Ok(found)
-    }
 }
 
 /// An envelope address with its decoded SMTP parameters.

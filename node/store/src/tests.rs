@@ -37,7 +37,8 @@ use crate::{
     prepare::{PrepareError, prepare},
     read::{self, ReadCaches},
     rows::FolderRow,
-    store::query::{load_body, read_from_database},
+    store::query::read_from_database,
+    stored_body::load_body,
 };
 
 pub(crate) const ADA: MailboxId = MailboxId(Uuid::from_u128(0xada));

@@ -9,8 +9,7 @@ use rusqlite::Connection;
 use unicode_normalization::UnicodeNormalization as _;
 
 use crate::{
-    FolderChange, FolderUse, RecoverableChange, Request,
-    machine::names,
+    FolderChange, FolderUse, RecoverableChange, Request, folder_names,
     rows::{FolderRow, MailboxRow},
     special_use,
 };
@@ -26,7 +25,7 @@ pub(crate) fn find(
     mailbox: &MailboxRow,
     name: &str,
 ) -> rusqlite::Result<Option<FolderRow>> {
-    let Some(name) = names::normalise(name) else { return Ok(None) };
+    let Some(name) = folder_names::normalise(name) else { return Ok(None) };
     let found = FolderRow::by_name(db, mailbox, &name)?;
     if found.is_some() || name.is_ascii() {
         return Ok(found);
@@ -48,7 +47,7 @@ fn name_for_new_folder(
     if name.is_ascii() {
         return Ok(name.to_owned());
     }
-    for above in names::parents(name).rev() {
+    for above in folder_names::parents(name).rev() {
         if let Some(row) = find(db, mailbox, above)? {
             let rest = name.get(above.len()..).unwrap_or_default();
             return Ok(format!("{}{}", row.folder.name, composed(rest)));

@@ -14,9 +14,9 @@ use crate::{
     BodyHash, FolderId, Uid,
     bodylog::BodyLog,
     error::OperationError,
-    read::{self, StoredBody},
+    read,
     rows::{FolderRow, MailboxRow, cached, signed},
-    store::query::load_body,
+    stored_body::{StoredBody, load_body},
 };
 
 /// A query first indexes the pending messages if there are at most this many.

@@ -6,12 +6,12 @@ use rusqlite::{Connection, OptionalExtension, params};
 use super::{ApplyContext, OperationError};
 use crate::{
     DeliveryId, MailboxId,
+    api::DAY_MILLIS,
     rows::{cached, signed, unsigned},
 };
 
 /// Deliveries are retained for this many days, counting only days on which there were deliveries.
 const RETENTION_DAYS: u64 = 30;
-const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 /// One in this many deliveries, selected by its id, prunes old records.
 const PRUNE_INTERVAL: u128 = 16;
 /// The maximum number of records that one command prunes.

@@ -2,13 +2,10 @@
 
 use rusqlite::params;
 
-use super::{
-    ApplyContext, OperationError, OperationResult,
-    names::{self, INBOX, NameLimits},
-    row,
-};
+use super::{ApplyContext, OperationError, OperationResult, row};
 use crate::{
     Event, FolderChange, FolderId, FolderUse, MailboxId, Refusal, Response, Uid, UidSet,
+    folder_names::{self, INBOX, NameLimits},
     rows::{FolderRow, MailboxRow, cached, purpose_number, signed},
 };
 
@@ -76,7 +73,7 @@ impl ApplyContext<'_> {
     }
 
     fn add_parents(&self, mailbox: &mut MailboxRow, name: &str) -> Result<(), OperationError> {
-        for parent in names::parents(name) {
+        for parent in folder_names::parents(name) {
             if FolderRow::by_name(self.db, mailbox, parent)?.is_none() {
                 self.add_folder(mailbox, parent, FolderUse::None, false)?;
             }
@@ -226,7 +223,7 @@ impl ApplyContext<'_> {
         to: &str,
     ) -> OperationResult {
         if descendant_suffix(to, INBOX).is_some()
-            && names::parents(to).any(|parent| parent != INBOX)
+            && folder_names::parents(to).any(|parent| parent != INBOX)
         {
             return Err(Refusal::BadName.into());
         }
@@ -333,7 +330,7 @@ impl ApplyContext<'_> {
         let folder = match self.folder_named(&mailbox, name) {
             Err(OperationError::Refused(Refusal::NoSuchFolder)) => {
                 // A subscription can outlive its folder until the client unsubscribes.
-                let name = names::normalise(name).unwrap_or_default();
+                let name = folder_names::normalise(name).unwrap_or_default();
                 FolderRow::placeholder(self.db, &mailbox, &name)?.ok_or(Refusal::NoSuchFolder)?
             }
             found => found?,

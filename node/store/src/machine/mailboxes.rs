@@ -2,14 +2,11 @@
 
 use rusqlite::{OptionalExtension, params};
 
-use super::{
-    ApplyContext, OperationError, OperationResult,
-    moves::{has_inactive_copy, missing_mailbox_refusal},
-    names::INBOX,
-};
+use super::{ApplyContext, OperationError, OperationResult, moves::has_inactive_copy};
 use crate::{
     Event, FolderUse, MailboxId, Quota, Refusal, Response,
-    rows::{FolderRow, MailboxRow, cached, signed, unsigned},
+    folder_names::INBOX,
+    rows::{FolderRow, MailboxRow, cached, moves::missing_mailbox_refusal, signed, unsigned},
 };
 
 /// The folders of a new mailbox. INBOX, the only mandatory one, comes first.

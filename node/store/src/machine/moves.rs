@@ -272,25 +272,6 @@ pub(crate) fn open_departures(db: &Connection) -> rusqlite::Result<Vec<Departure
     cached(db, &sql)?.query_map([], read)?.collect()
 }
 
-/// Returns the refusal for a mailbox that is not in this store: it is being imported, it has moved
-/// away, or it does not exist.
-pub(crate) fn missing_mailbox_refusal(
-    db: &Connection,
-    mailbox: MailboxId,
-) -> Result<Refusal, OperationError> {
-    if target::is_importing(db, mailbox)? {
-        return Ok(Refusal::Moving(mailbox));
-    }
-    let to: Option<i64> =
-        cached(db, "SELECT target FROM departures WHERE mailbox = ? AND state IN (3, 4)")?
-            .query_row([mailbox.0.as_bytes()], |row| row.get(0))
-            .optional()?;
-    Ok(match to {
-        Some(to) => Refusal::Moved { mailbox, to: GroupId(unsigned(to)) },
-        None => Refusal::NoSuchMailbox(mailbox),
-    })
-}
-
 fn read(row: &Row<'_>) -> rusqlite::Result<Departure> {
     let state: i64 = row.get(3)?;
     Ok(Departure {

@@ -8,7 +8,7 @@ use posthouse_cluster::{GroupId, Timestamp};
 
 use super::{
     ApplyContext, OperationError, OperationResult, deliveries::DeliveryTarget,
-    items::check_uid_space, names::INBOX, single_body,
+    items::check_uid_space, single_body,
 };
 use crate::{
     DeliveryFolder, DeliveryId, DsnMessage, Envelope, Event, FolderDelivery, FolderUse,
@@ -16,6 +16,7 @@ use crate::{
     SpoolOutcome, SpoolRecipient,
     command::NewBody,
     flags,
+    folder_names::INBOX,
     rows::{FolderRow, ItemRow, MailboxRow, cached, signed},
 };
 

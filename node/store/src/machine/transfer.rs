@@ -7,14 +7,13 @@
 use rusqlite::params;
 
 use super::{
-    ApplyContext, OperationError, OperationResult,
-    items::check_uid_space,
-    mailboxes::TRANSFERRED_VALIDITY,
-    names::{self, INBOX, NameLimits},
-    objects, row,
+    ApplyContext, OperationError, OperationResult, items::check_uid_space,
+    mailboxes::TRANSFERRED_VALIDITY, objects, row,
 };
 use crate::{
-    Folder, FolderId, FolderUse, MailboxId, Property, Refusal, Response, UidSet, read,
+    Folder, FolderId, FolderUse, MailboxId, Property, Refusal, Response, UidSet,
+    folder_names::{self, INBOX, NameLimits},
+    read,
     rows::{FolderRow, MailboxRow, cached, signed},
 };
 
@@ -163,7 +162,7 @@ impl ApplyContext<'_> {
             return self.target_object_folder(target_mailbox, (*id, *purpose), under);
         }
         let name = target_folder_name(under, name, *id);
-        for parent in names::parents(&name) {
+        for parent in folder_names::parents(&name) {
             if FolderRow::by_name(self.db, target_mailbox, parent)?.is_none() {
                 self.add_folder(target_mailbox, parent, FolderUse::None, true)?;
             }

@@ -9,8 +9,8 @@ use super::{
     ExportRequest, ExportResponse, FolderState, MailboxState, MoveChunk, MoveStep, MovedItem,
     SyncPosition,
     context::{MoveContext, MoveInterruption, unexpected},
-    driver::{MoveRateLimit, RateSchedule},
     emails::EmailCopyState,
+    rate_limit::{MoveRateLimit, RateSchedule},
 };
 use crate::{
     BodyHash, DeliveryId, FolderId, MailboxId, Message, ModSeq, Refusal, Request, Response, Uid,

@@ -17,6 +17,7 @@ use super::{
     MoveRegistry, MoveRequest, MoveStatus, MoveStep, MoveTransition, StoreClient,
     context::{MoveContext, MoveInterruption, OwnershipCheck, unexpected},
     copy::{MailboxCopier, RoundStats},
+    rate_limit::{MoveRateLimit, RateSchedule},
 };
 use crate::Response;
 
@@ -30,34 +31,6 @@ const ROUNDS_BEFORE_DOUBLING: u32 = 10;
 const MAX_DOUBLINGS: u32 = 8;
 /// The number of times that a driver rereads the status of the move before it backs off.
 const MAX_STATUS_CHECKS: u32 = 8;
-
-/// The limit on the copy rate of moves.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MoveRateLimit {
-    /// The limit in body bytes per second. `None` means unlimited.
-    pub bytes_per_second: Option<u64>,
-}
-
-impl MoveRateLimit {
-    /// Sleeps until `bytes` more bytes are within the limit. Moves that share a `schedule` share
-    /// the limit.
-    pub(super) async fn wait(self, context: &MoveContext, schedule: &RateSchedule, bytes: u64) {
-        let Some(rate) = self.bytes_per_second.filter(|rate| *rate > 0) else { return };
-        let now = context.now();
-        let due = {
-            let mut schedule = schedule.0.lock();
-            *schedule = (*schedule).max(now) + Duration::from_secs_f64(bytes as f64 / rate as f64);
-            *schedule
-        };
-        if due > now {
-            context.env.clock.sleep(due.saturating_sub(now)).await;
-        }
-    }
-}
-
-/// The earliest time at which the next bytes may be copied.
-#[derive(Clone, Default)]
-pub(super) struct RateSchedule(Arc<Mutex<Duration>>);
 
 /// How a move ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use posthouse_cluster::{Backoff, Environment, GroupId};
 
 use super::{
     ExportRequest, ExportResponse, MoveDriver, MoveError, MoveId, MoveProgress, MoveRateLimit,
-    MoveRegistry, MoveRequest, MoveStatus, MoveStep, StoreClient, driver::RateSchedule,
+    MoveRegistry, MoveRequest, MoveStatus, MoveStep, StoreClient, rate_limit::RateSchedule,
 };
 use crate::{Call, Request, RequestId, Response};
 

@@ -8,11 +8,11 @@ use parking_lot::Mutex;
 use posthouse_cluster::NodeId;
 
 use super::TransferHandle;
-use crate::Store;
+use crate::Message;
 
 /// The maximum size of a transfer, which fits a call with the largest message or several smaller
 /// ones.
-pub(super) const MAX_TRANSFER_BYTES: u64 = Store::MAX_MESSAGE as u64 + (64 << 20);
+pub(super) const MAX_TRANSFER_BYTES: u64 = Message::MAX_SIZE as u64 + (64 << 20);
 /// The maximum total size of all buffered transfers.
 const MAX_BUFFERED_BYTES: u64 = 2 * MAX_TRANSFER_BYTES;
 /// The maximum number of concurrent transfers per peer.

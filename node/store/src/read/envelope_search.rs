@@ -4,7 +4,9 @@
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    Candidates, header_cache::LockedHeaders, search::field_for_header, uid_cache::UidCache,
+    Candidates,
+    header_cache::{LockedHeaders, field_for_header},
+    uid_cache::UidCache,
 };
 use crate::{
     ModSeq, Query, Uid, UidSet,

@@ -10,7 +10,6 @@ use posthouse_mime::decode_words;
 use rusqlite::{Connection, params};
 
 use super::{
-    StoredBody,
     fold::fold_into,
     lru::{LruCache, reserve_sparingly},
     references,
@@ -20,6 +19,7 @@ use crate::{
     bodylog::BodyLog,
     error::OperationError,
     rows::{FolderRow, cached, signed},
+    stored_body::StoredBody,
 };
 
 /// The memory for all folders, which holds the subjects, senders and references of about 100,000
@@ -374,5 +374,19 @@ fn display(addresses: &[Address<'_>]) -> String {
         Some((_, Some(mailbox), Some(host))) => format!("{mailbox}@{host}"),
         Some((_, Some(group), None)) => (*group).to_owned(),
         _ => String::new(),
+    }
+}
+
+/// Returns the envelope field that a header search uses, if there is one (RFC 9051 §6.4.4).
+pub(super) fn field_for_header(header: &str) -> Option<CachedField> {
+    match header {
+        "subject" => Some(CachedField::Subject),
+        "from" => Some(CachedField::From),
+        "to" => Some(CachedField::To),
+        "cc" => Some(CachedField::Cc),
+        "bcc" => Some(CachedField::Bcc),
+        "message-id" => Some(CachedField::MessageId),
+        "in-reply-to" => Some(CachedField::InReplyTo),
+        _ => None,
     }
 }

@@ -2,12 +2,13 @@
 
 use rusqlite::{Connection, Row, ToSql, params};
 
-use super::{StoredBody, folder, mailbox, stored_body};
+use super::{folder, mailbox, stored_body};
 use crate::{
     BodyHash, FolderId, MailboxId, ModSeq, Object, ObjectFolder, ObjectSelector, Property, Refusal,
     Request, Response,
     error::OperationError,
     rows::{FolderRow, cached, object, signed, unsigned},
+    stored_body::StoredBody,
 };
 
 /// Returns all object folders, sorted by kind and path.

@@ -5,18 +5,19 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use posthouse_cluster::Timestamp;
 use rusqlite::{Connection, params};
 
-use super::{StoredBody, audit_log, fold::fold, stored_body};
+use super::{audit_log, fold::fold, stored_body};
 use crate::{
     AgedItems, AuditRecord, Flags, FolderId, MailboxId, MessageSummary, RecoverableFilter,
     RecoverableFolder, RecoverableItem, RecoverableItemId, RecoverablePage, RecoverableQuery,
     RecoverableResponse, Response, Uid, UidSet,
+    api::DAY_MILLIS,
     error::OperationError,
-    recoverable_items::DAY_MILLIS,
     rows::{
         ItemRow, MailboxRow, body_hash, cached,
         recovery_folder::{self, INTERNAL_VIEWER, RecoveryFolder, RecoveryKind, UidStamp},
         signed, unsigned,
     },
+    stored_body::StoredBody,
 };
 
 /// The maximum number of items that a search examines for one page.

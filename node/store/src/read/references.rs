@@ -3,8 +3,7 @@
 use bytes::Bytes;
 use posthouse_mime::fields::{Fields, unfold};
 
-use super::StoredBody;
-use crate::bodylog::BodyLog;
+use crate::{bodylog::BodyLog, stored_body::StoredBody};
 
 /// The number of bytes that are read to find the header, on the first and on the second attempt.
 const HEADER_READ_SIZES: [usize; 2] = [8 << 10, 64 << 10];

@@ -6,31 +6,25 @@ use posthouse_mime::Date;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    ReadCaches, StoredBody, envelope_search,
+    ReadCaches,
+    candidates::Candidates,
+    envelope_search,
     fold::fold,
-    header_cache::{CachedField, EnvelopeRef, LockedHeaders},
+    header_cache::{CachedField, EnvelopeRef, LockedHeaders, field_for_header},
     stored_body,
     text::MessageText,
 };
 use crate::{
-    Flags, ModSeq, Query, Refusal, Uid, UidSet,
+    Flags, Query, Refusal, Uid, UidSet,
     error::OperationError,
     flags,
     full_text::SubstringMatches,
     rows::{FolderRow, ItemRow, cached, signed},
+    stored_body::StoredBody,
 };
 
 /// The largest time zone offset from UTC, with a margin for inaccurate clocks.
 const MAX_ZONE_OFFSET_SECS: i64 = 15 * 3600;
-
-/// The result of evaluating a query without reading messages.
-#[derive(Default)]
-pub(crate) struct Candidates {
-    /// The items that match.
-    pub found: Vec<(Uid, ModSeq)>,
-    /// The items whose messages must be read to decide.
-    pub undecided: Vec<Uid>,
-}
 
 /// Checks a query against the limits and returns it with all search strings folded.
 pub(crate) fn prepare_query(query: &Query) -> Result<Query, Refusal> {
@@ -78,20 +72,6 @@ pub(crate) fn body_substrings(query: &Query) -> Vec<String> {
         }
     }
     substrings
-}
-
-/// Returns the envelope field that a header search uses, if there is one (RFC 9051 §6.4.4).
-pub(super) fn field_for_header(header: &str) -> Option<CachedField> {
-    match header {
-        "subject" => Some(CachedField::Subject),
-        "from" => Some(CachedField::From),
-        "to" => Some(CachedField::To),
-        "cc" => Some(CachedField::Cc),
-        "bcc" => Some(CachedField::Bcc),
-        "message-id" => Some(CachedField::MessageId),
-        "in-reply-to" => Some(CachedField::InReplyTo),
-        _ => None,
-    }
 }
 
 /// Evaluates a prepared query over a folder, scanning only the items that can match.

@@ -10,7 +10,7 @@ use rusqlite::{Connection, OptionalExtension, Row, params};
 use super::{FolderRow, MailboxRow, cached, purpose_from, purpose_number, signed};
 use crate::{
     FolderId, FolderUse, MailEnvelope, MessageSummary, OriginalFolder, Property, RecoverableFilter,
-    Uid, UidSet, audit_log::truncate_line, machine::names::INBOX,
+    Uid, UidSet, audit_log::truncate_line, folder_names::INBOX,
 };
 
 /// The name prefix of recovery folders, which no mail folder can have.

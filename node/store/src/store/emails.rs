@@ -8,21 +8,16 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::{
-    AttemptError, Inner, Store,
-    query::{QueryResult, load_body},
-};
+use super::{AttemptError, Inner, Store, query::QueryResult};
 use crate::{
     Call, Email, EmailChange, EmailFilter, EmailQuery, EmailRequest, EmailResponse, EmailSummary,
     FolderScope, FullTextQuery, IdAssignment, MailboxId, Query, Refusal, Request, RequestId,
     Response, StoreError, WithState,
-    read::{
-        StoredBody,
-        emails::{
-            MailboxView, TextMatches, UnassignedItems, narrow_folders, next_unassigned, summary,
-            text_conditions,
-        },
+    read::emails::{
+        MailboxView, TextMatches, UnassignedItems, narrow_folders, next_unassigned, summary,
+        text_conditions,
     },
+    stored_body::{StoredBody, load_body},
 };
 
 /// The number of id assignment batches that a request waits for.

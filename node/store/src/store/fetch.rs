@@ -10,10 +10,9 @@ use std::{
 use bytes::Bytes;
 use futures_util::{StreamExt, future::select, stream};
 use posthouse_cluster::NodeId;
-use serde::{Deserialize, Serialize};
 
-use super::{Inner, Store, query::matches_hash};
-use crate::{BodyHash, StoreError, read};
+use super::{Inner, Store};
+use crate::{BodyHash, StoreError, read, status::ReplicaState, stored_body::matches_hash};
 
 /// The number of bodies that the background task fetches concurrently.
 const CONCURRENT_FETCHES: usize = 4;
@@ -21,20 +20,6 @@ const CONCURRENT_FETCHES: usize = 4;
 const BATCH_SIZE: usize = 256;
 /// The delay after a failed fetch, and between checks while no body is known to be missing.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-
-/// The state of one node's replica of a store.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReplicaState {
-    /// All bodies that the database references are on disk, so the replica may vote.
-    pub complete: bool,
-    /// The index of the last applied log entry.
-    pub applied: u64,
-    pub missing_bodies: u64,
-    pub missing_bytes: u64,
-    /// The number of bodies fetched from other replicas since start-up.
-    pub fetched_bodies: u64,
-    pub fetched_bytes: u64,
-}
 
 impl Store {
     /// Returns whether all bodies that the database references are on this node's disk.

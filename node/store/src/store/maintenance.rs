@@ -8,8 +8,8 @@ use std::{
 
 use posthouse_cluster::{env::Clock, sqlite::check_integrity};
 
-use super::{Inner, Store, query::load_body};
-use crate::{BodyHash, StoreError, machine::DATABASE_FILE, read};
+use super::{Inner, Store};
+use crate::{BodyHash, StoreError, read, schema::DATABASE_FILE, stored_body::load_body};
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const GC_INTERVAL: Duration = Duration::from_secs(3600);

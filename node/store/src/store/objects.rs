@@ -2,11 +2,8 @@
 
 use bytes::Bytes;
 
-use super::{
-    Store,
-    query::{QueryResult, load_body},
-};
-use crate::{Request, Response, StoreError, read};
+use super::{Store, query::QueryResult};
+use crate::{Request, Response, StoreError, read, stored_body::load_body};
 
 impl Store {
     /// Executes [`Request::Objects`].

@@ -1,15 +1,14 @@
 //! Dispatches read requests.
 
-use bytes::Bytes;
 use rusqlite::Connection;
 
 use super::Store;
 use crate::{
-    BodyHash, ItemParts, Refusal, Request, Response, StoreError,
-    bodylog::BodyLog,
+    ItemParts, Refusal, Request, Response, StoreError,
     error::OperationError,
     machine::export,
-    read::{self, StoredBody},
+    read,
+    stored_body::{StoredBody, load_body},
 };
 
 /// The result of a read, in which the inner error is a refusal.
@@ -134,23 +133,4 @@ pub(crate) fn read_from_database(
         Request::Export(query) => export(db, query),
         _ => Err(Refusal::Limit("not a reading request".into()).into()),
     }
-}
-
-/// Returns the bytes of a body after verifying its hash. This function blocks.
-pub(crate) fn load_body(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
-    match stored {
-        StoredBody::Logged(hash) => Ok(bodies.get(hash)?),
-        StoredBody::Inline(hash, bytes) => match matches_hash(hash, &bytes) {
-            true => Ok(bytes),
-            // If the inline copy is corrupt, the body log may hold a repaired copy from another
-            // replica.
-            false => bodies
-                .get(hash)
-                .map_err(|_| StoreError::Damaged(format!("body {hash:?} does not match its hash"))),
-        },
-    }
-}
-
-pub(super) fn matches_hash(hash: BodyHash, bytes: &[u8]) -> bool {
-    blake3::hash(bytes).as_bytes() == &hash.0
 }

@@ -5,18 +5,16 @@ use std::{sync::Arc, time::Duration};
 
 use rusqlite::Connection;
 
-use super::{
-    Store,
-    query::{QueryResult, load_body},
-};
+use super::{Store, query::QueryResult};
 use crate::{
     BodyHash, FolderId, MailboxId, ModSeq, Query, Refusal, Request, Response, StoreError, Uid,
     UidSet,
     bodylog::BodyLog,
     error::OperationError,
     full_text::SubstringMatches,
-    read::{self, FolderHeaders, StoredBody},
+    read::{self, FolderHeaders},
     rows::{FolderRow, ItemRow},
+    stored_body::{StoredBody, load_body},
 };
 
 /// The number of messages that a search reads per batch.

@@ -10,13 +10,14 @@ use bytes::Bytes;
 
 use super::{
     Store,
-    query::{QueryResult, load_body, read_from_database},
+    query::{QueryResult, read_from_database},
 };
 use crate::{
     BodyHash, MailboxId, MessageStructure, Request, Response, StoreError,
     bodylog::BodyLog,
     error::OperationError,
-    read::{self, LruCache, StoredBody},
+    read::{self, LruCache},
+    stored_body::{StoredBody, load_body},
     structures,
 };
 

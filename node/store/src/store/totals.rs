@@ -1,16 +1,7 @@
-//! The totals of a store, which are used to place replicas and mailboxes.
+//! Reads the totals of a store.
 
 use super::Store;
-use crate::{StoreError, read};
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct StoreTotals {
-    pub mailboxes: u64,
-    /// The total size of all items.
-    pub bytes: u64,
-    /// The number of spooled messages and held submissions.
-    pub spooled: u64,
-}
+use crate::{StoreError, read, status::StoreTotals};
 
 impl Store {
     /// Returns the totals of this replica as of its last applied entry.

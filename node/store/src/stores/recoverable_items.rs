@@ -8,12 +8,24 @@ use super::Stores;
 use crate::{
     Actor, AgedItems, AuditLogPage, AuditLogQuery, AuditRecord, DeletedItemRetention, FolderId,
     MailboxId, RecoverableChange, RecoverableFilter, RecoverableFolder, RecoverableItemId,
-    RecoverableItemsError, RecoverablePage, RecoverableQuery, RecoverableResponse, RecoveryResult,
-    Request, Response, Store, StoreError,
+    RecoverablePage, RecoverableQuery, RecoverableResponse, RecoveryResult, Refusal, Request,
+    Response, Store, StoreError,
 };
 
 /// The number of mailboxes that maintenance examines per query.
 const MAILBOX_BATCH_SIZE: i64 = 200;
+
+/// An error from an operation on recoverable items or the audit log.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum RecoverableItemsError {
+    /// The cluster level is below [`crate::Request::RECOVERABLE_ITEMS_LEVEL`].
+    #[error("there is no bin until all nodes run a release that knows it: update them")]
+    LevelTooLow,
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
 
 fn unexpected() -> RecoverableItemsError {
     StoreError::Damaged("an answer of another kind".into()).into()

@@ -12,8 +12,8 @@ use crate::{
     Actor, DeletedItemRetention, EmailChange, EmailEdit, EmailRights, FlagChange, FolderChange,
     FolderScope, FolderUse, RecoverableChange, RecoverableFilter, RecoverableItem,
     RecoverableItemId, RecoverableQuery, RecoverableResponse, RecoveryResult, Refusal, Usage,
+    api::DAY_MILLIS,
     machine::{BATCH_SIZE, fuzz},
-    recoverable_items::DAY_MILLIS,
 };
 
 const RETAIN_30_DAYS: DeletedItemRetention = DeletedItemRetention { days: 30, on_hold: false };

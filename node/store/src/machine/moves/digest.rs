@@ -3,15 +3,15 @@
 
 use rusqlite::Connection;
 
-use super::{
-    super::row,
-    export::{folder_state, objects},
-};
+use super::super::row;
 use crate::{
     ExportResponse, FolderId, MailboxId, Response,
     error::OperationError,
     read,
-    rows::{FolderRow, cached},
+    rows::{
+        FolderRow, cached,
+        moves::{folder_state, objects},
+    },
 };
 
 /// Returns the digests of the given folders. Folders that do not exist are omitted.

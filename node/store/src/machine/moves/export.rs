@@ -8,11 +8,15 @@ use super::{
     digest, open_departures, target,
 };
 use crate::{
-    BodyHash, ExportRequest, ExportResponse, FolderId, FolderState, MailboxId, MailboxState,
-    ModSeq, MoveStep, MovedItem, ObjectRow, RequestId, Response, SyncPosition,
+    BodyHash, ExportRequest, ExportResponse, FolderId, MailboxId, MailboxState, MoveStep,
+    MovedItem, RequestId, Response, SyncPosition,
     error::OperationError,
     read::{self, emails::export},
-    rows::{FolderRow, ItemRow, cached, object, signed, unsigned},
+    rows::{
+        FolderRow, ItemRow, cached,
+        moves::{folder_state, objects},
+        signed, unsigned,
+    },
 };
 
 /// The number of a mailbox's newest cached responses that are exported. Older requests are too far
@@ -78,10 +82,6 @@ pub(crate) fn export(db: &Connection, request: ExportRequest) -> Result<Response
     Ok(Response::Exported(exported))
 }
 
-pub(super) fn folder_state(row: FolderRow) -> FolderState {
-    FolderState { folder: row.folder, horizon: row.horizon, tombstones: row.tombstones }
-}
-
 /// Lists the active mailboxes. A mailbox that is being moved is frozen or has the id of its move,
 /// and a mailbox that is being erased has an id that starts with all bits set.
 fn mailboxes(db: &Connection, after: MailboxId) -> Result<ExportResponse, OperationError> {
@@ -142,24 +142,6 @@ fn items(
         },
     )?;
     Ok(ExportResponse::Items(found.collect::<Result<_, _>>()?))
-}
-
-/// Returns the objects of a folder, including deleted ones, ordered by (modseq, id).
-pub(super) fn objects(
-    db: &Connection,
-    folder: &FolderRow,
-    (modseq, id): (ModSeq, u64),
-    limit: i64,
-) -> Result<Vec<ObjectRow>, OperationError> {
-    let sql = format!(
-        "SELECT {} FROM objects o WHERE folder = ? AND (modseq, id) > (?, ?)
-         ORDER BY modseq, id LIMIT ?",
-        object::COLUMNS
-    );
-    let mut statement = cached(db, &sql)?;
-    let values = params![row(folder), signed(modseq), signed(id), limit];
-    let found = statement.query_map(values, object::read)?.collect::<Result<_, _>>()?;
-    Ok(found)
 }
 
 fn tombstones(

@@ -7,7 +7,7 @@ use rusqlite::{OptionalExtension, params};
 
 use super::{
     super::{
-        ApplyContext, OperationError, OperationResult, deliveries::DeliveryTarget, names, objects,
+        ApplyContext, OperationError, OperationResult, deliveries::DeliveryTarget, objects,
         response_cache, row,
     },
     target::ArrivalRow,
@@ -16,7 +16,7 @@ use crate::{
     ArrivalState, BodyHash, FolderId, FolderState, FolderUse, MailboxState, ModSeq, MoveChunk,
     MoveId, MovedItem, Refusal, RequestId, Response, SyncPosition, Uid, UidSet,
     command::NewBody,
-    flags,
+    flags, folder_names,
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached, object, purpose_number, signed},
 };
 
@@ -161,7 +161,7 @@ impl ApplyContext<'_> {
         let (mut ids, mut taken) = (BTreeSet::new(), BTreeSet::new());
         for FolderState { folder, .. } in folders {
             let is_name = match folder.purpose.is_mail() {
-                true => names::normalise(&folder.name).as_ref() == Some(&folder.name),
+                true => folder_names::normalise(&folder.name).as_ref() == Some(&folder.name),
                 false => objects::is_folder_name(folder.purpose, &folder.name),
             };
             if !is_name {

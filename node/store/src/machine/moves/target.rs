@@ -168,12 +168,6 @@ impl ApplyContext<'_> {
     }
 }
 
-/// Returns whether the mailbox is being copied into this store and is not active yet.
-pub(super) fn is_importing(db: &Connection, mailbox: MailboxId) -> rusqlite::Result<bool> {
-    cached(db, "SELECT 1 FROM arrivals WHERE mailbox = ? AND state = 0")?
-        .exists([mailbox.0.as_bytes()])
-}
-
 /// Returns whether this store holds any part of an inactive copy of the mailbox.
 pub(in crate::machine) fn has_inactive_copy(
     db: &Connection,

@@ -1,9 +1,9 @@
 //! Tracks when items arrived in their folder. UIDs ascend, so it is enough to record each folder's
 //! UIDNEXT once a day, and deliveries incur no extra cost.
 
-use super::super::{ApplyContext, OperationError, names};
+use super::super::{ApplyContext, OperationError};
 use crate::{
-    FolderId, Uid, read,
+    FolderId, Uid, folder_names, read,
     rows::{MailboxRow, recovery_folder::UidStamp},
 };
 
@@ -20,12 +20,12 @@ impl ApplyContext<'_> {
         from: &str,
         to: &str,
     ) -> Result<(), OperationError> {
-        let to = names::normalise(to).unwrap_or_default();
-        if names::parents(from).next_back() == names::parents(&to).next_back() {
+        let to = folder_names::normalise(to).unwrap_or_default();
+        if folder_names::parents(from).next_back() == folder_names::parents(&to).next_back() {
             return Ok(());
         }
         for folder in read::mail_folders(self.db, mailbox)? {
-            if folder.name == to || names::parents(&folder.name).any(|above| above == to) {
+            if folder.name == to || folder_names::parents(&folder.name).any(|above| above == to) {
                 UidStamp::delete_range(self.db, folder.id, (0, Uid::MAX))?;
             }
         }

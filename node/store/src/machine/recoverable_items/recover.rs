@@ -4,12 +4,14 @@
 use rusqlite::{OptionalExtension, params};
 
 use super::super::{
-    ApplyContext, OperationError, OperationResult, items::check_uid_space, names::NameLimits,
-    objects::folder_name, row, sweep::BATCH_SIZE,
+    ApplyContext, OperationError, OperationResult, items::check_uid_space, objects::folder_name,
+    row, sweep::BATCH_SIZE,
 };
 use crate::{
     AuditAction, Event, Flags, FolderUse, ObjectId, ObjectRow, RecoverableFilter,
-    RecoverableResponse, RecoveryResult, Response, UidSet, read,
+    RecoverableResponse, RecoveryResult, Response, UidSet,
+    folder_names::{self, NameLimits},
+    read,
     rows::{
         FolderRow, ItemRow, MailboxRow, cached, object,
         recovery_folder::{self, INTERNAL_VIEWER, RecoveryFolder, RecoveryKind},
@@ -151,7 +153,7 @@ impl ApplyContext<'_> {
             return Ok(existing);
         }
         self.check_folder_limit(&batch.mailbox)?;
-        for name in super::super::names::parents(&name).chain([name.as_str()]) {
+        for name in folder_names::parents(&name).chain([name.as_str()]) {
             if FolderRow::by_name(self.db, &batch.mailbox, name)?.is_none() {
                 self.add_folder(&mut batch.mailbox, name, FolderUse::None, true)?;
             }

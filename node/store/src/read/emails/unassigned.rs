@@ -9,8 +9,9 @@ use super::MailboxView;
 use crate::{
     Folder, FolderId, FolderUse, Uid,
     error::OperationError,
-    read::{StoredBody, stored_body},
+    read::stored_body,
     rows::{cached, email::TrackedFolderRow, signed},
+    stored_body::StoredBody,
 };
 
 /// The maximum number of items per command, which bounds the delay for other requests.

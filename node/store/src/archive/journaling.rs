@@ -1,60 +1,16 @@
-//! Finds the messages in a request and applies the archive rules to each, so that no caller of
-//! [`crate::Stores`] can bypass the archive.
+//! Journaling: selects the messages of a request that are copied to the archive. It runs for every
+//! request, so that no caller of [`crate::Stores`] can bypass the archive.
 
-use std::{net::IpAddr, sync::Arc};
+use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use super::ArchiveEnvelope;
-use crate::{
-    Actor, Call, DeliveryId, LocalRecipient, MailboxId, ObjectChange, RelayRecipient, Request,
-    StoreLocator, SubmissionChange,
+use super::{
+    ArchiveCapture,
+    provenance::{IncomingMessage, Provenance, RecipientTarget, ResolvedRecipient},
 };
-
-/// A destination to which a recipient address resolves.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RecipientTarget {
-    Mailbox(MailboxId),
-    Address(String),
-}
-
-/// An envelope recipient with its destinations.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ResolvedRecipient {
-    /// The address as the sender gave it.
-    pub address: String,
-    /// The destinations, or an empty list if the address has not been resolved yet.
-    pub targets: Vec<RecipientTarget>,
-}
-
-/// Facts about a message that are known where it is accepted but are not part of the request.
-#[derive(Clone, Debug, Default)]
-pub struct Provenance {
-    /// The client's IP address, or `None` if the server generated the message.
-    pub client: Option<IpAddr>,
-    /// The sending account, followed by the authenticated user if that is a different account.
-    pub authenticated: Vec<MailboxId>,
-    /// All envelope recipients.
-    pub recipients: Vec<ResolvedRecipient>,
-}
-
-/// A message that is about to be accepted.
-#[derive(Clone, Copy, Debug)]
-pub struct IncomingMessage<'a> {
-    pub delivery: DeliveryId,
-    /// The MAIL FROM address.
-    pub sender: &'a str,
-    pub provenance: &'a Provenance,
-    pub message: &'a [u8],
-}
-
-/// Selects one message of a request for archiving.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ArchiveCapture {
-    /// The zero-based index of the message within the request.
-    pub message: u32,
-    pub envelope: ArchiveEnvelope,
-}
+use crate::{
+    Actor, Call, DeliveryId, LocalRecipient, ObjectChange, RelayRecipient, Request, StoreLocator,
+    SubmissionChange,
+};
 
 /// The origin of the messages in a caller's requests.
 #[derive(Clone, Default)]

@@ -1,0 +1,41 @@
+//! Loads a message body from the database or the body log, and verifies its checksum.
+
+use bytes::Bytes;
+
+use crate::{BodyHash, StoreError, bodylog::BodyLog};
+
+/// A body as the database stores it.
+#[derive(Clone)]
+pub(crate) enum StoredBody {
+    /// The body is inline and has not been verified yet.
+    Inline(BodyHash, Bytes),
+    /// The body is in the body log.
+    Logged(BodyHash),
+}
+
+impl StoredBody {
+    pub(crate) fn hash(&self) -> BodyHash {
+        match self {
+            Self::Inline(hash, _) | Self::Logged(hash) => *hash,
+        }
+    }
+}
+
+/// Returns the bytes of a body after verifying its hash. This function blocks.
+pub(crate) fn load_body(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
+    match stored {
+        StoredBody::Logged(hash) => Ok(bodies.get(hash)?),
+        StoredBody::Inline(hash, bytes) => match matches_hash(hash, &bytes) {
+            true => Ok(bytes),
+            // If the inline copy is corrupt, the body log may hold a repaired copy from another
+            // replica.
+            false => bodies
+                .get(hash)
+                .map_err(|_| StoreError::Damaged(format!("body {hash:?} does not match its hash"))),
+        },
+    }
+}
+
+pub(crate) fn matches_hash(hash: BodyHash, bytes: &[u8]) -> bool {
+    blake3::hash(bytes).as_bytes() == &hash.0
+}

@@ -1,0 +1,49 @@
+//! Lists a user's submissions from all stores.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use posthouse_cluster::GroupId;
+
+use crate::{
+    MailboxId, Request, Response, StoreError, Stores,
+    submissions::{SubmissionQuery, Submissions},
+};
+
+/// The timeout for stores other than the mailbox's current one.
+const OTHER_STORE_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Stores {
+    /// Returns an owner's submissions from all stores. Fails if the mailbox's current store does
+    /// not respond.
+    pub async fn submissions(
+        &self,
+        owner: MailboxId,
+        key: Option<u128>,
+        notes: bool,
+    ) -> Result<Submissions, StoreError> {
+        let (home, short_timeout) = (self.store_of(owner), self.with_timeout(OTHER_STORE_TIMEOUT));
+        let query_store = async |store: GroupId| {
+            let request = Request::Submissions(SubmissionQuery::ByOwner { owner, key, notes });
+            let response = match store == home {
+                true => Some(self.request_in(store, request).await),
+                false if self.is_reachable(store) => {
+                    Some(short_timeout.request_in(store, request).await)
+                }
+                false => None,
+            };
+            (store, response)
+        };
+        let mut found = Submissions::default();
+        for (store, response) in join_all(self.all().into_iter().map(query_store)).await {
+            match response {
+                Some(Ok(Response::Submissions(all))) => {
+                    found.all.extend(all.into_iter().map(|one| (store, one)));
+                }
+                Some(Err(error)) if store == home => return Err(error),
+                _ => found.is_incomplete = true,
+            }
+        }
+        Ok(found)
+    }
+}
