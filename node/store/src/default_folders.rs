@@ -1,6 +1,16 @@
-//! The default calendar, task list and address book that every user has.
+//! The default folders of a mailbox: its mail folders, calendar, task list and address book.
 
-use crate::FolderUse;
+use crate::{FolderUse, folder_names::INBOX};
+
+/// The mail folders of a new mailbox. INBOX, the only mandatory one, comes first.
+pub(crate) const DEFAULT_MAIL_FOLDERS: [(&str, FolderUse); 6] = [
+    (INBOX, FolderUse::Inbox),
+    ("Drafts", FolderUse::Drafts),
+    ("Sent", FolderUse::Sent),
+    ("Trash", FolderUse::Trash),
+    ("Junk", FolderUse::Junk),
+    ("Archive", FolderUse::Archive),
+];
 
 /// The parent of all mail folders in a domain's public folder mailbox. It prevents any of them from
 /// being treated as that mailbox's INBOX or archive.

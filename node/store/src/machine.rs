@@ -11,6 +11,7 @@ mod items;
 mod mailboxes;
 mod moves;
 mod objects;
+mod quota;
 mod recoverable_items;
 mod response_cache;
 mod spool;

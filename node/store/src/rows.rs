@@ -17,7 +17,7 @@ pub(crate) struct MailboxRow {
     pub quota: Quota,
     pub usage: Usage,
     pub modseq: u64,
-    pub next_validity: u32,
+    pub next_uid_validity: u32,
     /// The mailbox is read-only because it is about to switch to another store.
     pub frozen: bool,
 }
@@ -42,7 +42,7 @@ impl MailboxRow {
             },
             usage: Usage { bytes: unsigned(row.get(4)?), items: unsigned(row.get(5)?) },
             modseq: unsigned(row.get(6)?),
-            next_validity: row.get(7)?,
+            next_uid_validity: row.get(7)?,
             frozen: row.get(8)?,
         })
     }
@@ -59,32 +59,9 @@ impl MailboxRow {
             signed(self.usage.bytes),
             signed(self.usage.items),
             signed(self.modseq),
-            self.next_validity
+            self.next_uid_validity
         ])?;
         Ok(())
-    }
-
-    /// Adds items of a folder to the quota usage, unless it is a recovery folder.
-    pub(crate) fn add_usage(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
-        if !folder.is_recovery_folder() {
-            self.usage.bytes += bytes;
-            self.usage.items += items;
-        }
-    }
-
-    /// Subtracts items of a folder from the quota usage, unless it is a recovery folder.
-    pub(crate) fn subtract_usage(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
-        if !folder.is_recovery_folder() {
-            self.usage.bytes = self.usage.bytes.saturating_sub(bytes);
-            self.usage.items = self.usage.items.saturating_sub(items);
-        }
-    }
-
-    /// Returns whether the additional bytes and items would exceed the quota.
-    pub(crate) fn would_exceed_quota(&self, bytes: u64, items: u64) -> bool {
-        let above = |limit: Option<u64>, sum: u64| limit.is_some_and(|limit| sum > limit);
-        above(self.quota.bytes, self.usage.bytes.saturating_add(bytes))
-            || above(self.quota.items, self.usage.items.saturating_add(items))
     }
 }
 

@@ -124,7 +124,7 @@ impl ApplyContext<'_> {
     fn add_volume(&self, id: MailboxId) -> Result<VolumeRow, OperationError> {
         self.take_removed_counters(id)?;
         cached(self.db, "INSERT INTO mailboxes (uuid, next_validity) VALUES (?, ?)")?
-            .execute(params![id.0.as_bytes(), self.validity_from_clock()])?;
+            .execute(params![id.0.as_bytes(), self.uid_validity_from_clock()])?;
         let mut mailbox = MailboxRow::load(self.db, id)?.ok_or(Refusal::NotFound)?;
         mailbox.modseq = 1;
         self.add_folder(&mut mailbox, MESSAGES_FOLDER, FolderUse::Inbox, false)?;

@@ -92,8 +92,9 @@ impl ApplyContext<'_> {
         let (was_subscribed, previous_use) = self.take_placeholder(mailbox, name)?;
         let purpose = if purpose == FolderUse::None { previous_use } else { purpose };
         let subscribed = subscribed || was_subscribed;
-        let id = self.insert_folder(mailbox, name, purpose, subscribed, mailbox.next_validity)?;
-        mailbox.next_validity += 1;
+        let id =
+            self.insert_folder(mailbox, name, purpose, subscribed, mailbox.next_uid_validity)?;
+        mailbox.next_uid_validity += 1;
         Ok(id)
     }
 

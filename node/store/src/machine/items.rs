@@ -1,7 +1,5 @@
 //! Appends, flags, copies, moves and expunges items.
 
-use std::collections::{HashMap, hash_map::Entry};
-
 use rusqlite::params;
 
 use super::{ApplyContext, OperationError, OperationResult, row};
@@ -59,51 +57,6 @@ impl ApplyContext<'_> {
             uid_validity: folder.folder.uid_validity,
             uids,
         })
-    }
-
-    pub(super) fn check_quota(
-        &self,
-        mailbox: &MailboxRow,
-        bytes: u64,
-        items: u64,
-    ) -> Result<(), OperationError> {
-        if mailbox.would_exceed_quota(bytes, items) {
-            return Err(Refusal::OverQuota(vec![mailbox.id]).into());
-        }
-        Ok(())
-    }
-
-    pub(super) fn check_items_quota(
-        &self,
-        mailbox: &MailboxRow,
-        items: &[ItemRow],
-    ) -> Result<(), OperationError> {
-        let size = items.iter().map(|item| u64::from(item.size)).sum();
-        self.check_quota(mailbox, size, items.len() as u64)
-    }
-
-    /// Like [`Self::check_items_quota`], for messages that are already in the mailbox. Their bodies
-    /// are stored once, so a mailbox that is over quota is limited by the number of copies instead.
-    pub(super) fn check_copy_quota(
-        &self,
-        mailbox: &MailboxRow,
-        items: &[ItemRow],
-    ) -> Result<(), OperationError> {
-        if self.check_items_quota(mailbox, items).is_ok() {
-            return Ok(());
-        }
-        let mut copies = HashMap::new();
-        for item in items {
-            let copies = match copies.entry(item.body) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => new.insert(self.mailbox_references(mailbox.row, item.body)?),
-            };
-            *copies += 1;
-            if *copies > i64::from(Request::MAX_COPIES) {
-                return Err(Refusal::OverQuota(vec![mailbox.id]).into());
-            }
-        }
-        Ok(())
     }
 
     /// Adds an item with the next UID at the mailbox's current modseq. The caller has already taken

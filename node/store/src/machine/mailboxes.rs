@@ -4,24 +4,14 @@ use rusqlite::{OptionalExtension, params};
 
 use super::{ApplyContext, OperationError, OperationResult, moves::has_inactive_copy};
 use crate::{
-    Event, FolderUse, MailboxId, Quota, Refusal, Response,
-    folder_names::INBOX,
+    Event, MailboxId, Quota, Refusal, Response,
+    default_folders::DEFAULT_MAIL_FOLDERS,
     rows::{FolderRow, MailboxRow, cached, moves::missing_mailbox_refusal, signed, unsigned},
 };
 
-/// The folders of a new mailbox. INBOX, the only mandatory one, comes first.
-pub(super) const STANDARD_FOLDERS: [(&str, FolderUse); 6] = [
-    (INBOX, FolderUse::Inbox),
-    ("Drafts", FolderUse::Drafts),
-    ("Sent", FolderUse::Sent),
-    ("Trash", FolderUse::Trash),
-    ("Junk", FolderUse::Junk),
-    ("Archive", FolderUse::Archive),
-];
-
 /// The next UIDVALIDITY that is stored for a mailbox whose contents were transferred. It prevents
 /// the mailbox from being created again.
-pub(super) const TRANSFERRED_VALIDITY: u32 = u32::MAX;
+pub(super) const TRANSFERRED_UID_VALIDITY: u32 = u32::MAX;
 
 impl ApplyContext<'_> {
     /// Applies [`crate::Request::BeginMailbox`].
@@ -30,12 +20,12 @@ impl ApplyContext<'_> {
             // The partially imported copy may be the only one left.
             return Err(Refusal::Moving(id).into());
         }
-        self.create_mailbox(id, quota, self.validity_from_clock())
+        self.create_mailbox(id, quota, self.uid_validity_from_clock())
     }
 
     /// Returns a UIDVALIDITY that no earlier mailbox of the same owner has used in any store
     /// (RFC 9051 §2.3.1.1).
-    pub(super) fn validity_from_clock(&self) -> u32 {
+    pub(super) fn uid_validity_from_clock(&self) -> u32 {
         u32::try_from(self.at.0 / 1000).unwrap_or(u32::MAX / 2).max(1)
     }
 
@@ -63,24 +53,30 @@ impl ApplyContext<'_> {
         if self.is_transferred(id)? {
             return Err(Refusal::NoSuchMailbox(id).into());
         }
-        let (next_validity, modseq) = self.take_removed_counters(id)?.unwrap_or((1, 0));
-        let next_validity = next_validity.max(validity);
+        let (next_uid_validity, modseq) = self.take_removed_counters(id)?.unwrap_or((1, 0));
+        let next_uid_validity = next_uid_validity.max(validity);
         cached(
             self.db,
             "INSERT INTO mailboxes (uuid, quota_bytes, quota_items, modseq, next_validity)
              VALUES (?, ?, ?, ?, ?)",
         )?
-        .execute(params![id.0.as_bytes(), bytes, items, signed(modseq), next_validity])?;
+        .execute(params![
+            id.0.as_bytes(),
+            bytes,
+            items,
+            signed(modseq),
+            next_uid_validity
+        ])?;
         let mut mailbox = MailboxRow {
             row: self.db.last_insert_rowid(),
             id,
             quota,
             usage: Default::default(),
             modseq: modseq + 1,
-            next_validity,
+            next_uid_validity,
             frozen: false,
         };
-        for (name, purpose) in STANDARD_FOLDERS {
+        for (name, purpose) in DEFAULT_MAIL_FOLDERS {
             self.add_folder(&mut mailbox, name, purpose, true)?;
         }
         mailbox.save(self.db)?;
@@ -90,7 +86,7 @@ impl ApplyContext<'_> {
 
     fn is_transferred(&self, id: MailboxId) -> Result<bool, OperationError> {
         let sql = "SELECT 1 FROM removed_mailboxes WHERE uuid = ? AND next_validity = ?";
-        Ok(cached(self.db, sql)?.exists(params![id.0.as_bytes(), TRANSFERRED_VALIDITY])?)
+        Ok(cached(self.db, sql)?.exists(params![id.0.as_bytes(), TRANSFERRED_UID_VALIDITY])?)
     }
 
     /// Removes and returns the next UIDVALIDITY and the modseq of a deleted mailbox with this id,
@@ -127,7 +123,7 @@ impl ApplyContext<'_> {
         )?
         .execute(params![
             id.0.as_bytes(),
-            mailbox.next_validity,
+            mailbox.next_uid_validity,
             signed(mailbox.modseq)
         ])?;
         self.events.push(Event::Folders { mailbox: id });

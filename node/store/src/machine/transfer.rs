@@ -8,7 +8,7 @@ use rusqlite::params;
 
 use super::{
     ApplyContext, OperationError, OperationResult, items::check_uid_space,
-    mailboxes::TRANSFERRED_VALIDITY, objects, row,
+    mailboxes::TRANSFERRED_UID_VALIDITY, objects, row,
 };
 use crate::{
     Folder, FolderId, FolderUse, MailboxId, Property, Refusal, Response, UidSet,
@@ -63,7 +63,7 @@ impl ApplyContext<'_> {
         }
         // Mail that is still in transit must not re-create the mailbox, where no user would find
         // it.
-        source.next_validity = TRANSFERRED_VALIDITY;
+        source.next_uid_validity = TRANSFERRED_UID_VALIDITY;
         for folder in FolderRow::all(self.db, &source)? {
             self.erase_folder(&source, &folder)?;
         }

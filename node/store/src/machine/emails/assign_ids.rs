@@ -96,7 +96,7 @@ impl ApplyContext<'_> {
     ) -> Result<EmailCounters, OperationError> {
         let sql = "SELECT coalesce(max(id), 0) FROM emails WHERE mailbox = ?";
         let last = unsigned(cached(self.db, sql)?.query_row([mailbox.row], |row| row.get(0))?);
-        let next_id = next.max(last + 1).max(u64::from(self.validity_from_clock()) << 10);
+        let next_id = next.max(last + 1).max(u64::from(self.uid_validity_from_clock()) << 10);
         let (now, before) = (mailbox.modseq, mailbox.modseq.saturating_sub(1));
         Ok(EmailCounters {
             next_id,

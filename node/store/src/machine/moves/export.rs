@@ -103,7 +103,7 @@ fn mailbox_state(db: &Connection, mailbox: MailboxId) -> Result<ExportResponse, 
         quota: mailbox.quota,
         usage: mailbox.usage,
         modseq: mailbox.modseq,
-        next_validity: mailbox.next_validity,
+        next_validity: mailbox.next_uid_validity,
     };
     Ok(ExportResponse::Mailbox { state, folders })
 }

@@ -149,7 +149,7 @@ impl ApplyContext<'_> {
                 mailbox.row
             ])?;
         mailbox.modseq = state.modseq;
-        mailbox.next_validity = state.next_validity;
+        mailbox.next_uid_validity = state.next_validity;
         Ok(mailbox.save(self.db)?)
     }
 

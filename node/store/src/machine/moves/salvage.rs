@@ -4,11 +4,10 @@
 use posthouse_cluster::GroupId;
 use rusqlite::{OptionalExtension, params};
 
-use super::super::{
-    ApplyContext, OperationError, OperationResult, mailboxes::STANDARD_FOLDERS, row,
-};
+use super::super::{ApplyContext, OperationError, OperationResult, row};
 use crate::{
     ArrivalState, Departure, DepartureState, Event, MailboxId, MoveId, Response,
+    default_folders::DEFAULT_MAIL_FOLDERS,
     rows::{FolderRow, MailboxRow, cached, signed},
 };
 
@@ -73,8 +72,8 @@ impl ApplyContext<'_> {
     ) -> Result<(), OperationError> {
         let Some(mut salvaged) = MailboxRow::load(self.db, hidden)? else { return Ok(()) };
         let (validity, modseq) = self.take_removed_counters(mailbox)?.unwrap_or_default();
-        salvaged.next_validity =
-            salvaged.next_validity.max(validity).max(self.validity_from_clock());
+        salvaged.next_uid_validity =
+            salvaged.next_uid_validity.max(validity).max(self.uid_validity_from_clock());
         let folders = FolderRow::all(self.db, &salvaged)?;
         // Data imported in the first round can be newer than the stored modseq of the mailbox.
         let highest = folders.iter().map(|folder| folder.folder.highest_modseq).max();
@@ -84,7 +83,7 @@ impl ApplyContext<'_> {
         salvaged.id = mailbox;
         self.events.push(Event::Folders { mailbox });
         let standard =
-            if folders.is_empty() { &STANDARD_FOLDERS[..] } else { &STANDARD_FOLDERS[..1] };
+            if folders.is_empty() { &DEFAULT_MAIL_FOLDERS[..] } else { &DEFAULT_MAIL_FOLDERS[..1] };
         for folder in folders.into_iter().filter(|folder| folder.folder.is_present()) {
             self.reset_folder(&mut salvaged, folder)?;
         }
@@ -104,8 +103,8 @@ impl ApplyContext<'_> {
     ) -> Result<(), OperationError> {
         let id = folder.folder.id;
         cached(self.db, "UPDATE folders SET uid_validity = ? WHERE id = ?")?
-            .execute(params![mailbox.next_validity, row(&folder)])?;
-        mailbox.next_validity += 1;
+            .execute(params![mailbox.next_uid_validity, row(&folder)])?;
+        mailbox.next_uid_validity += 1;
         if folder.folder.name.starts_with(char::is_control) {
             // The folder has a temporary name, because it was being renamed in the source.
             let mut name = format!("Folder {}", id.0);

@@ -100,7 +100,7 @@ impl ApplyContext<'_> {
         }
         let mut hidden = self.mailbox(id.hidden())?;
         if let Some((validity, modseq)) = self.take_removed_counters(mailbox)? {
-            hidden.next_validity = hidden.next_validity.max(validity);
+            hidden.next_uid_validity = hidden.next_uid_validity.max(validity);
             hidden.modseq = hidden.modseq.max(modseq);
             hidden.save(self.db)?;
         }
