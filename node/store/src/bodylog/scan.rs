@@ -29,7 +29,7 @@ pub(super) fn scan(
     last: bool,
 ) -> Result<ScanResult, BodyLogError> {
     let length = file.len()?;
-    let (mut records, mut end) = read_headers(file, marker, length)?;
+    let ScanResult { mut records, mut end } = read_headers(file, marker, length)?;
     if end < length && !last {
         return Err(damaged(name, end));
     }
@@ -63,11 +63,7 @@ fn damaged(name: &str, at: u64) -> BodyLogError {
 }
 
 /// Returns the consecutive records from the start of the file, and the offset at which they end.
-fn read_headers(
-    file: &dyn File,
-    marker: &Marker,
-    length: u64,
-) -> io::Result<(Vec<(u64, RecordHeader)>, u64)> {
+fn read_headers(file: &dyn File, marker: &Marker, length: u64) -> io::Result<ScanResult> {
     let mut records = Vec::new();
     let mut at = 0;
     while at < length {
@@ -83,7 +79,7 @@ fn read_headers(
         records.push((at, header));
         at = next;
     }
-    Ok((records, at))
+    Ok(ScanResult { records, end: at })
 }
 
 /// Returns the highest synced offset reported by any valid header after `from`.

@@ -111,8 +111,37 @@ pub(crate) fn objects(
     content: bool,
 ) -> Result<(Vec<ObjectWithBody>, bool), OperationError> {
     let folder = folder(db, id, folder_id)?;
+    let mut all = select_objects(db, &folder, selector, after, content)?;
+    let mut more = all.len() > Request::MAX_OBJECTS;
+    all.truncate(Request::MAX_OBJECTS);
+    if content {
+        let mut bytes = 0;
+        let fits = |(object, _): &&ObjectWithBodyRow| {
+            let before = bytes;
+            bytes += object.size as usize;
+            before == 0 || bytes <= Request::MAX_CONTENT_BYTES
+        };
+        let count = all.iter().take_while(fits).count();
+        more |= count < all.len();
+        all.truncate(count);
+    }
+    let with_body = |(object, body): ObjectWithBodyRow| {
+        let body = if content { Some(stored_body(db, body)?) } else { None };
+        Ok((object, body))
+    };
+    Ok((all.into_iter().map(with_body).collect::<Result<_, OperationError>>()?, more))
+}
+
+/// Returns the selected objects whose names sort after `after`. The result may exceed one page.
+fn select_objects(
+    db: &Connection,
+    folder: &FolderRow,
+    selector: &ObjectSelector,
+    after: &str,
+    content: bool,
+) -> Result<Vec<ObjectWithBodyRow>, OperationError> {
     let (row, limit) = (signed(folder.folder.id.0), Request::MAX_OBJECTS as i64 + 1);
-    let mut all = match selector {
+    Ok(match selector {
         ObjectSelector::All => {
             let sql = select("o.name > ?2 ORDER BY o.name LIMIT ?3");
             query_objects(db, &sql, params![row, after, limit])?
@@ -165,25 +194,7 @@ pub(crate) fn objects(
             let each = names.into_iter().map(|name| query_objects(db, &sql, params![row, name]));
             each.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect()
         }
-    };
-    let mut more = all.len() > Request::MAX_OBJECTS;
-    all.truncate(Request::MAX_OBJECTS);
-    if content {
-        let mut bytes = 0;
-        let fits = |(object, _): &&ObjectWithBodyRow| {
-            let before = bytes;
-            bytes += object.size as usize;
-            before == 0 || bytes <= Request::MAX_CONTENT_BYTES
-        };
-        let count = all.iter().take_while(fits).count();
-        more |= count < all.len();
-        all.truncate(count);
-    }
-    let with_body = |(object, body): ObjectWithBodyRow| {
-        let body = if content { Some(stored_body(db, body)?) } else { None };
-        Ok((object, body))
-    };
-    Ok((all.into_iter().map(with_body).collect::<Result<_, OperationError>>()?, more))
+    })
 }
 
 /// Returns the objects that were changed or deleted in a folder after a modseq.
