@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use crate::{
     AuthError, AuthOptions, DeviceKind, Exchange, FailureRecord, Identity, LoginOrigin, MECHANISMS,
     Mechanism, MechanismSpec, NetlogonForwarder, Service, SessionClient, SessionTimeouts,
-    SessionWatch,
+    SessionWatch, TokenVerifier,
     directory_access::DirectoryAccess,
     error::escaped,
     policy::{lockout::LockoutSubject, session_monitor},
@@ -76,6 +76,11 @@ impl Authenticator {
                     || self.inner.scram.advertises_plus())
         };
         MECHANISMS.iter().filter(listed).map(|spec| spec.name).collect()
+    }
+
+    /// Sets the token verifier, which enables OAUTHBEARER. Only the first call has an effect.
+    pub fn set_token_verifier(&self, verifier: Arc<dyn TokenVerifier>) {
+        let _ = self.inner.bearer.set(verifier);
     }
 
     /// Returns whether the mechanism can be used. [`Authenticator::offered_mechanisms`] may still

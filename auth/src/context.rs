@@ -1,7 +1,7 @@
 //! The dependencies shared by all authentication modules: directory, clock and vault. This module
 //! depends on none of the others.
 
-use std::sync::Arc;
+use std::{path::PathBuf, sync::Arc};
 
 use posthouse_cluster::{Timestamp, env::Clock};
 use posthouse_directory::{AccountId, DocumentSpace};
@@ -9,9 +9,19 @@ use ring::hmac;
 use serde::de::DeserializeOwned;
 
 use crate::{
-    AuthOptions, CredentialId, credential::document_key, directory_access::DirectoryAccess,
-    vault::Vault,
+    CredentialId, credential::document_key, directory_access::DirectoryAccess, vault::Vault,
 };
+
+/// The configuration of an authenticator.
+#[derive(Clone, Debug)]
+pub struct AuthOptions {
+    /// The directory in the node's state that holds the vault key, and the decrypted keytab if an
+    /// in-memory file is not possible.
+    pub folder: PathBuf,
+    /// This node's host name as clients know it, which is the host part of its service principal
+    /// names.
+    pub host: String,
+}
 
 pub(crate) struct AuthContext {
     pub(crate) directory: Arc<dyn DirectoryAccess>,

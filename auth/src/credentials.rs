@@ -10,8 +10,9 @@ mod new_password;
 mod tests;
 #[cfg(test)]
 mod totp_tests;
+mod validate;
 
 pub use change_password::PasswordChangeError;
-pub(crate) use change_password::validate_new_password;
 pub(crate) use derived::backfill;
 pub use new_password::NewPassword;
+pub(crate) use validate::validate_new_password;

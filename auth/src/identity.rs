@@ -1,6 +1,6 @@
 //! The origin of a login and the resulting identity.
 
-use std::{net::IpAddr, path::PathBuf, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountState, Rights};
@@ -8,17 +8,6 @@ use posthouse_directory::{Account, AccountState, Rights};
 use crate::{
     AuthError, ClientChain, CredentialId, Mechanism, Service, TlsSessionInfo, grant::SessionGrant,
 };
-
-/// The configuration of an authenticator.
-#[derive(Clone, Debug)]
-pub struct AuthOptions {
-    /// The directory in the node's state that holds the vault key, and the decrypted keytab if an
-    /// in-memory file is not possible.
-    pub folder: PathBuf,
-    /// This node's host name as clients know it, which is the host part of its service principal
-    /// names.
-    pub host: String,
-}
 
 /// The service and connection on which a login arrives.
 #[derive(Clone, Debug)]

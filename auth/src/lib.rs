@@ -48,11 +48,12 @@ pub use authenticator::Authenticator;
 pub use connection_limiter::{
     ConnectionLimitError, ConnectionLimiter, ConnectionPermit, client_network,
 };
+pub use context::AuthOptions;
 pub use credential::CredentialId;
 pub use credentials::{NewPassword, PasswordChangeError};
 pub use der::element as der_element;
 pub use error::AuthError;
-pub use identity::{AuthOptions, Identity, LoginOrigin};
+pub use identity::{Identity, LoginOrigin};
 pub use kdc_proxy::{KdcProxyError, KdcRequest, KdcService, MAX_KDC_MESSAGE, encode_kdc_reply};
 pub use mechanism::{MECHANISMS, Mechanism, MechanismSpec, Service, mechanisms_markdown};
 pub use password_generator::generate_password;
@@ -62,9 +63,7 @@ pub use policy::{
     proxy_authz::ProxyGrant,
     session_monitor::{SessionEndReason, SessionWatch},
 };
-pub use sasl::{
-    Base64Driver, Base64Step, Exchange, SaslDriver, SaslProfile, Step, TokenError, TokenVerifier,
-};
+pub use sasl::{Base64Driver, Base64Step, Exchange, SaslDriver, SaslProfile, Step};
 pub use state::{
     failures::FailureRecord,
     last_login::LastLogin,
@@ -81,6 +80,7 @@ pub use verify::{
     certificates::{RegisteredCertificate, Registrar, TrustedCa},
     kerberos::set_krb5_config_path,
     ntlm::{NetlogonForwarder, NtlmError},
+    oauth_token::{TokenError, TokenVerifier},
     password::DirectoryAuthError,
     second_factor::{TotpEnrolment, TotpState},
 };

@@ -255,6 +255,10 @@ pub fn mechanisms_markdown() -> String {
     out
 }
 
+/// The services whose authentication carries an authorization identity.
+pub(crate) const PROXY_SERVICES: &[Service] =
+    &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,6 +7,7 @@
 
 mod doctor;
 mod error;
+mod findings;
 mod health_check;
 mod join;
 mod lease;
@@ -27,7 +28,6 @@ use posthouse_directory::{
 use posthouse_sources::join::{JoinTarget, Machine, MachineKey};
 use zeroize::Zeroizing;
 
-pub use doctor::{CheckStatus, DoctorFinding};
 pub use error::MembershipError;
 pub use health_check::HealthProblem;
 pub use join::{JoinReport, JoinRequest};
@@ -39,6 +39,7 @@ use crate::{
     machine::{PASSWORD_CONTEXT, machine_accounts, password},
     verify::keytab::Keytab,
 };
+pub use findings::{CheckStatus, DoctorFinding};
 
 /// The name of the keytab among the directory's secrets, which is also its encryption context.
 pub(crate) const KEYTAB: &str = "keytab";

@@ -25,7 +25,6 @@ mod tests;
 use std::sync::Arc;
 
 use bearer::BearerExchange;
-pub use bearer::{TokenError, TokenVerifier};
 pub use driver::{Base64Driver, Base64Step, SaslDriver, SaslProfile};
 use kerberos::KerberosExchange;
 use ntlm::NtlmExchange;

@@ -28,7 +28,6 @@ use crate::{
         upstream_throttle::UpstreamThrottle,
     },
     pool::BlockingPool,
-    sasl::TokenVerifier,
     state::{
         auth_cache::AuthCache, failures::FailureLog, last_login::LastLoginRecorder,
         replay_cache::ReplayCache, sessions::SessionStore, verifier_cache::VerifierCache,
@@ -39,6 +38,7 @@ use crate::{
         kerberos::RealmConfig,
         keytab::KeytabStore,
         ntlm,
+        oauth_token::TokenVerifier,
         password::{Argon2Cost, Argon2Hasher, ExternalDirectories},
         second_factor::UsedCodes,
     },

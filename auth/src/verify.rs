@@ -10,12 +10,14 @@
 //! | `ntlm` | NTLMv2 responses |
 //! | `scram` | SCRAM-SHA-256 proofs |
 //! | `certificates` | Client certificates |
+//! | `oauth_token` | OAuth access tokens |
 
 pub(crate) mod app_password;
 pub(crate) mod certificates;
 pub(crate) mod kerberos;
 pub(crate) mod keytab;
 pub(crate) mod ntlm;
+pub(crate) mod oauth_token;
 pub(crate) mod password;
 pub(crate) mod scram;
 pub(crate) mod second_factor;

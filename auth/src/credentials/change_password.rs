@@ -6,12 +6,12 @@ use std::sync::Arc;
 use posthouse_directory::{Account, AccountOrigin, Actor, Change, ChangeError};
 use zeroize::Zeroizing;
 
+use super::validate::is_password_changeable;
 use crate::{
     AuthError, Authenticator, Identity, LoginOrigin, Mechanism,
     credential::verifier_hash,
     grant::SessionGrant,
     sasl::password::PasswordAttempt,
-    shared::AuthState,
     verify::password::{self, text::Password},
 };
 
@@ -25,39 +25,6 @@ pub enum PasswordChangeError {
     /// The new password could not be stored.
     #[error(transparent)]
     Failed(#[from] ChangeError),
-}
-
-/// Returns whether the user can change the password through Posthouse.
-fn is_password_changeable(inner: &AuthState, account: &Account) -> bool {
-    match account.origin {
-        AccountOrigin::Local => account.user().is_some_and(|user| user.password.is_some()),
-        AccountOrigin::Mapped { .. } => {
-            password::change::change_method(&inner.directories, account).is_some()
-        }
-    }
-}
-
-/// Validates a new password. This runs after the old password is verified and before a second
-/// factor code is consumed.
-pub(crate) async fn validate_new_password(
-    inner: &AuthState,
-    account: &Account,
-    old: &str,
-    new: &str,
-) -> Result<(), AuthError> {
-    let refused = |text: &str| Err(AuthError::NewPassword(text.to_owned()));
-    if !is_password_changeable(inner, account) {
-        return refused("the password of this account is changed in the directory");
-    }
-    if old == new {
-        return refused("it is the same as before");
-    }
-    Password::new(new).map_err(|_| AuthError::NewPassword("it is empty or too long".to_owned()))?;
-    if account.origin != AccountOrigin::Local {
-        return Ok(());
-    }
-    let problem = inner.new_password_problem(Some(account), &[&account.name], new).await;
-    problem.map_or(Ok(()), |problem| Err(AuthError::NewPassword(problem)))
 }
 
 impl Authenticator {

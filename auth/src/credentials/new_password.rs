@@ -3,14 +3,12 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{
-    Account, AccountKind, AccountOrigin, Actor, Change, ChangeError, PasswordVerifier,
-};
+use posthouse_directory::{Account, AccountKind, Actor, Change, ChangeError, PasswordVerifier};
 
 use super::derived::DerivedCredentials;
 use crate::{
-    Authenticator, PasswordPolicy, context::AuthContext, shared::AuthState,
-    state::password_record::PasswordState, verify::password::text::Password,
+    Authenticator, PasswordPolicy, context::AuthContext, state::password_record::PasswordState,
+    verify::password::text::Password,
 };
 
 /// A password that is about to be set, with its derived credentials. It is computed once and can be
@@ -130,33 +128,5 @@ impl Authenticator {
         must_change: bool,
     ) -> Option<Change> {
         self.inner.set_must_change(account, must_change)
-    }
-}
-
-impl AuthState {
-    /// See [`Authenticator::new_password_problem`].
-    pub(super) async fn new_password_problem(
-        &self,
-        account: Option<&Account>,
-        names: &[&str],
-        password: &str,
-    ) -> Option<String> {
-        let rules = PasswordPolicy::from_settings(&*self.directory);
-        let problem = rules.problem(password, names);
-        if problem.is_some() {
-            return problem;
-        }
-        let account = account.filter(|account| account.origin == AccountOrigin::Local)?;
-        let password = Password::new(password).ok()?;
-        for verifier in self.password_history(account) {
-            match self.hasher.verify(Some(&verifier), &password).await {
-                Ok(false) => {}
-                Ok(true) => {
-                    return Some(format!("this is one of the last {} passwords", rules.history));
-                }
-                Err(_) => return Some("this node is too busy to compare it, try again".to_owned()),
-            }
-        }
-        None
     }
 }

@@ -4,7 +4,7 @@
 use posthouse_directory::{Actor, SourceSpec};
 use posthouse_sources::join::{self, DirectoryCredentials, JoinError, JoinTarget, KeytabWriter};
 
-use super::{CheckStatus, KEYTAB, Membership, MembershipError, doctor::Findings};
+use super::{CheckStatus, KEYTAB, Membership, MembershipError, findings::Findings};
 
 /// The remedy for keys that do not match the account.
 const KEY_MISMATCH_REMEDY: &str = "The account has another password, or the keys were made with another salt (ktpass without -rawsalt). Have them made here: posthouse directory keys SOURCE --user ACCOUNT, with the account that has the service principal names.";

@@ -7,7 +7,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, SourceKind, SourceSpec};
 use posthouse_sources::join::{self, CaDiscovery, DomainProbe, JoinTarget};
 
-use super::{CheckStatus, Membership, MembershipError, doctor::Findings};
+use super::{CheckStatus, Membership, MembershipError, findings::Findings};
 
 const DAY: i64 = 86_400;
 /// How long before expiry a warning is given for trust that must be renewed manually. Windows

@@ -6,7 +6,7 @@ use posthouse_directory::{Account, AccountId, Actor, Change};
 
 use crate::{
     LoginOrigin, context::AuthContext, error::escaped, hourly_throttle::HourlyThrottle,
-    policy::proxy_authz::PROXY_SERVICES,
+    mechanism::PROXY_SERVICES,
 };
 
 /// Returns whether `account` is a delegate of `mailbox`, directly or through a group.

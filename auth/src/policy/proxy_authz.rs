@@ -19,6 +19,7 @@ use crate::{
     error::escaped,
     grant::SessionGrant,
     hourly_throttle::HourlyThrottle,
+    mechanism::PROXY_SERVICES,
     policy::{admission::Admission, delegates},
 };
 
@@ -46,10 +47,6 @@ pub struct ProxyGrant {
     /// The domains whose users are valid targets.
     pub domains: Vec<Uuid>,
 }
-
-/// The services whose authentication carries an authorization identity.
-pub(crate) const PROXY_SERVICES: &[Service] =
-    &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
 
 /// The stored form of a proxy grant. Older releases read only `networks`, and an unparsable list
 /// allows nothing, so they treat a limited grant as no grant rather than as an unlimited one.

@@ -3,14 +3,16 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::Account;
 
 use super::Step;
 use crate::{
-    AuthError, Authenticator, Identity, LoginOrigin, Mechanism,
+    AuthError, Identity, LoginOrigin, Mechanism,
     shared::{AuthState, LoginFailure},
-    verify::password::text::MAX_NAME_LEN,
+    verify::{
+        oauth_token::{TokenError, TokenVerifier},
+        password::text::MAX_NAME_LEN,
+    },
 };
 
 /// The separator between key/value pairs (§3.1).
@@ -22,50 +24,6 @@ const MAX_PAIRS: usize = 16;
 /// The timeout for verifying a token.
 const VERIFY_TIMEOUT: Duration =
     if cfg!(test) { Duration::from_millis(50) } else { Duration::from_secs(10) };
-
-/// Verifies access tokens.
-pub trait TokenVerifier: Send + Sync + 'static {
-    /// Verifies that the token is genuine, currently valid and issued for this server. Returns the
-    /// owner's login name, as accepted by [`Authenticator::verify_password`].
-    fn verify(&self, token: &str, origin: &LoginOrigin) -> BoxFuture<Result<String, TokenError>>;
-
-    /// Returns the scope that a token needs, for a client that has no token yet.
-    fn scope(&self) -> Option<String>;
-
-    /// Returns the OpenID Connect Discovery URL, from which the client learns how to obtain a
-    /// token.
-    fn configuration(&self) -> Option<String>;
-}
-
-/// The reason why a token was rejected.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum TokenError {
-    /// The token is forged, expired or meant for another party. The field holds the message for the
-    /// log.
-    Invalid(String),
-    /// The token is genuine but lacks the required scope.
-    InsufficientScope,
-    /// The identity provider could not be reached.
-    Unavailable(String),
-}
-
-impl TokenError {
-    /// Returns the error code for the client (RFC 6750 §3.1).
-    fn status(&self) -> &'static str {
-        match self {
-            Self::Invalid(_) | Self::Unavailable(_) => "invalid_token",
-            Self::InsufficientScope => "insufficient_scope",
-        }
-    }
-
-    fn into_auth_error(self) -> AuthError {
-        match self {
-            Self::Invalid(text) => AuthError::Token(text),
-            Self::InsufficientScope => AuthError::Token("it does not allow this".to_owned()),
-            Self::Unavailable(text) => AuthError::DirectoryDown(text),
-        }
-    }
-}
 
 #[derive(Debug, PartialEq, Eq)]
 struct InitialResponse<'a> {
@@ -229,13 +187,6 @@ impl BearerExchange {
     }
 }
 
-impl Authenticator {
-    /// Sets the token verifier, which enables OAUTHBEARER. Only the first call has an effect.
-    pub fn set_token_verifier(&self, verifier: Arc<dyn TokenVerifier>) {
-        let _ = self.inner.bearer.set(verifier);
-    }
-}
-
 fn anonymous_failure(reason: AuthError) -> LoginFailure {
     LoginFailure::new(reason, "", None)
 }
@@ -246,6 +197,7 @@ fn malformed(text: &str) -> AuthError {
 
 #[cfg(test)]
 mod tests {
+    use posthouse_cluster::env::BoxFuture;
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
     use super::*;

@@ -14,9 +14,10 @@ use tokio::{
 use super::{
     ExternalDirectories,
     bind_result::{check_bind_result, code},
+    directories::{account_source, source_options},
     entry::UserEntry,
     lookup::{self, read},
-    mapped::{account_source, primary_principal, source_options},
+    mapped::primary_principal,
     policy,
     text::Password,
     verify_error::VerifyError,

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use posthouse_directory::{Account, AccountOrigin, DocumentSpace, SourceSpec};
+use posthouse_sources::SourceOptions;
 use tokio::sync::Semaphore;
 
-use super::{EntryCache, ldap::LdapBinder};
+use super::{EntryCache, ldap::LdapBinder, verify_error::VerifyError};
 use crate::{context::AuthContext, pool::BlockingPool, verify::keytab::KeytabStore};
 
 pub(crate) struct ExternalDirectories {
@@ -31,4 +33,21 @@ impl ExternalDirectories {
             (Arc::default(), EntryCache::default(), Semaphore::new(1));
         Self { ctx, binder, entry_cache, keytabs, kdc_pool, diagnosis_permit }
     }
+}
+
+/// Returns the options that an administrator has configured for a source.
+pub(crate) fn source_options(
+    ctx: &AuthContext,
+    source: &SourceSpec,
+) -> Result<SourceOptions, VerifyError> {
+    match ctx.directory.document(DocumentSpace::SourceOptions, source.id.0.as_bytes()) {
+        None => Ok(SourceOptions::default()),
+        Some(text) => serde_json::from_str(&text)
+            .map_err(|e| VerifyError::misconfigured(format!("the mapping of the source: {e}"))),
+    }
+}
+
+pub(crate) fn account_source(ctx: &AuthContext, account: &Account) -> Option<Arc<SourceSpec>> {
+    let AccountOrigin::Mapped { source, .. } = &account.origin else { return None };
+    ctx.directory.sources().into_iter().find(|spec| spec.id == *source)
 }

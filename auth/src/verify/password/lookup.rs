@@ -4,12 +4,10 @@
 //! Users may be able to read less of their own entry than that account can, and renaming a subtree
 //! does not modify the entries in it.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use ldap3::{Ldap, Scope, SearchEntry, ldap_escape};
-use parking_lot::Mutex;
-use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, AccountId, SourceId, SourceKind, SourceSpec};
+use posthouse_directory::{Account, SourceKind, SourceSpec};
 use posthouse_sources::{dn, options::format_key};
 use tokio::{
     sync::SemaphorePermit,
@@ -20,8 +18,9 @@ use zeroize::Zeroizing;
 use super::{
     DirectoryAuthError, ExternalDirectories, VerifyError,
     bind_result::check_bind_result,
+    directories::source_options,
     entry::{EntryMatch, UserEntry, no_bind_name_error},
-    mapped::source_options,
+    entry_cache::insert_bounded,
 };
 use crate::AuthError;
 
@@ -29,43 +28,6 @@ use crate::AuthError;
 const CONFIRMATION_TTL: Duration = Duration::from_secs(3_600);
 /// How long a rejected password of a source's bind account is not retried.
 const BIND_FAILURE_BACKOFF: Duration = Duration::from_secs(300);
-/// The maximum number of cached entries.
-const MAX_CACHED_ENTRIES: usize = 65_536;
-
-/// The bind name of a confirmed entry, the keys visible to the user, and the expiry time.
-type ConfirmedEntry = (String, Vec<Vec<u8>>, Timestamp);
-
-/// An in-memory cache of lookup results, which is rebuilt after a restart.
-#[derive(Default)]
-pub(crate) struct EntryCache {
-    confirmed: Mutex<HashMap<AccountId, ConfirmedEntry>>,
-    /// For each moved entry, its bind name at the last sync and its current name.
-    moved: Mutex<HashMap<AccountId, (String, String)>>,
-    /// The encrypted bind passwords that were rejected, and until when they are not retried. This
-    /// prevents unauthenticated clients from getting the bind account locked.
-    refused: Mutex<HashMap<SourceId, (Vec<u8>, Timestamp)>>,
-}
-
-fn insert_bounded<T>(map: &Mutex<HashMap<AccountId, T>>, account: AccountId, value: T) {
-    let mut map = map.lock();
-    if map.len() >= MAX_CACHED_ENTRIES {
-        map.clear();
-    }
-    map.insert(account, value);
-}
-
-impl EntryCache {
-    fn confirmed_until(
-        &self,
-        account: AccountId,
-        entry: &UserEntry,
-        visible: &[Vec<u8>],
-    ) -> Option<Timestamp> {
-        let confirmed = self.confirmed.lock();
-        let (name, keys, until) = confirmed.get(&account)?;
-        (*name == entry.name && keys == visible).then_some(*until)
-    }
-}
 
 /// Returns the account's entry with its most recently known bind name.
 pub(super) fn user_entry(

@@ -1,14 +1,11 @@
 //! Verifies the passwords of mapped users against their external directory.
 
-use std::sync::Arc;
-
-use posthouse_directory::{Account, AccountOrigin, DocumentSpace, SourceKind, SourceSpec, key};
-use posthouse_sources::SourceOptions;
+use posthouse_directory::{Account, SourceKind, key};
 use tokio::time::Instant;
 
+use super::directories::account_source;
 use crate::{
     AuthError,
-    context::AuthContext,
     verify::{
         kerberos::{self, principal},
         password::{
@@ -56,23 +53,6 @@ pub(crate) async fn verify(
 /// unknown name in the same way as a wrong password.
 fn may_be_stale_name(reason: &AuthError) -> bool {
     matches!(reason, AuthError::WrongPassword | AuthError::Directory(DirectoryAuthError::Gone))
-}
-
-/// Returns the options that an administrator has configured for a source.
-pub(crate) fn source_options(
-    ctx: &AuthContext,
-    source: &SourceSpec,
-) -> Result<SourceOptions, VerifyError> {
-    match ctx.directory.document(DocumentSpace::SourceOptions, source.id.0.as_bytes()) {
-        None => Ok(SourceOptions::default()),
-        Some(text) => serde_json::from_str(&text)
-            .map_err(|e| VerifyError::misconfigured(format!("the mapping of the source: {e}"))),
-    }
-}
-
-pub(crate) fn account_source(ctx: &AuthContext, account: &Account) -> Option<Arc<SourceSpec>> {
-    let AccountOrigin::Mapped { source, .. } = &account.origin else { return None };
-    ctx.directory.sources().into_iter().find(|spec| spec.id == *source)
 }
 
 /// Returns the account's first principal, which corresponds to its login name.

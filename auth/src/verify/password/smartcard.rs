@@ -6,9 +6,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     ExternalDirectories,
+    directories::account_source,
     ldap::TIMEOUT,
     lookup::{self, read},
-    mapped::account_source,
 };
 
 /// ADS_UF_SMARTCARD_REQUIRED (MS-ADTS §2.2.16).

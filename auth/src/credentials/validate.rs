@@ -1,0 +1,70 @@
+//! Decides whether a password may be changed, and whether the new one is acceptable.
+
+use posthouse_directory::{Account, AccountOrigin};
+
+use crate::{
+    AuthError, PasswordPolicy,
+    shared::AuthState,
+    verify::password::{self, text::Password},
+};
+
+/// Returns whether the user can change the password through Posthouse.
+pub(super) fn is_password_changeable(inner: &AuthState, account: &Account) -> bool {
+    match account.origin {
+        AccountOrigin::Local => account.user().is_some_and(|user| user.password.is_some()),
+        AccountOrigin::Mapped { .. } => {
+            password::change::change_method(&inner.directories, account).is_some()
+        }
+    }
+}
+
+/// Validates a new password. This runs after the old password is verified and before a second
+/// factor code is consumed.
+pub(crate) async fn validate_new_password(
+    inner: &AuthState,
+    account: &Account,
+    old: &str,
+    new: &str,
+) -> Result<(), AuthError> {
+    let refused = |text: &str| Err(AuthError::NewPassword(text.to_owned()));
+    if !is_password_changeable(inner, account) {
+        return refused("the password of this account is changed in the directory");
+    }
+    if old == new {
+        return refused("it is the same as before");
+    }
+    Password::new(new).map_err(|_| AuthError::NewPassword("it is empty or too long".to_owned()))?;
+    if account.origin != AccountOrigin::Local {
+        return Ok(());
+    }
+    let problem = inner.new_password_problem(Some(account), &[&account.name], new).await;
+    problem.map_or(Ok(()), |problem| Err(AuthError::NewPassword(problem)))
+}
+
+impl AuthState {
+    /// See [`crate::Authenticator::new_password_problem`].
+    pub(super) async fn new_password_problem(
+        &self,
+        account: Option<&Account>,
+        names: &[&str],
+        password: &str,
+    ) -> Option<String> {
+        let rules = PasswordPolicy::from_settings(&*self.directory);
+        let problem = rules.problem(password, names);
+        if problem.is_some() {
+            return problem;
+        }
+        let account = account.filter(|account| account.origin == AccountOrigin::Local)?;
+        let password = Password::new(password).ok()?;
+        for verifier in self.password_history(account) {
+            match self.hasher.verify(Some(&verifier), &password).await {
+                Ok(false) => {}
+                Ok(true) => {
+                    return Some(format!("this is one of the last {} passwords", rules.history));
+                }
+                Err(_) => return Some("this node is too busy to compare it, try again".to_owned()),
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,47 @@
+//! Caches the results of lookups in external directories.
+
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, SourceId};
+
+use super::entry::UserEntry;
+
+/// The maximum number of cached entries.
+const MAX_CACHED_ENTRIES: usize = 65_536;
+
+/// The bind name of a confirmed entry, the keys visible to the user, and the expiry time.
+type ConfirmedEntry = (String, Vec<Vec<u8>>, Timestamp);
+
+/// An in-memory cache of lookup results, which is rebuilt after a restart.
+#[derive(Default)]
+pub(crate) struct EntryCache {
+    pub(super) confirmed: Mutex<HashMap<AccountId, ConfirmedEntry>>,
+    /// For each moved entry, its bind name at the last sync and its current name.
+    pub(super) moved: Mutex<HashMap<AccountId, (String, String)>>,
+    /// The encrypted bind passwords that were rejected, and until when they are not retried. This
+    /// prevents unauthenticated clients from getting the bind account locked.
+    pub(super) refused: Mutex<HashMap<SourceId, (Vec<u8>, Timestamp)>>,
+}
+
+pub(super) fn insert_bounded<T>(map: &Mutex<HashMap<AccountId, T>>, account: AccountId, value: T) {
+    let mut map = map.lock();
+    if map.len() >= MAX_CACHED_ENTRIES {
+        map.clear();
+    }
+    map.insert(account, value);
+}
+
+impl EntryCache {
+    pub(super) fn confirmed_until(
+        &self,
+        account: AccountId,
+        entry: &UserEntry,
+        visible: &[Vec<u8>],
+    ) -> Option<Timestamp> {
+        let confirmed = self.confirmed.lock();
+        let (name, keys, until) = confirmed.get(&account)?;
+        (*name == entry.name && keys == visible).then_some(*until)
+    }
+}
