@@ -153,44 +153,37 @@ impl Exchange {
             },
             ExchangeState::Kerberos(mut kerberos) => {
                 let step = kerberos.step(input).await;
-                if matches!(step, Step::Challenge(_)) {
-                    self.state = ExchangeState::Kerberos(kerberos);
-                }
-                step
+                self.resume_after(step, ExchangeState::Kerberos(kerberos))
             }
             ExchangeState::Spnego(mut spnego) => {
                 let step = spnego.step(input).await;
-                if matches!(step, Step::Challenge(_)) {
-                    self.state = ExchangeState::Spnego(spnego);
-                }
-                step
+                self.resume_after(step, ExchangeState::Spnego(spnego))
             }
             ExchangeState::Ntlm(mut ntlm) => {
                 let step = ntlm.step(input).await;
-                if matches!(step, Step::Challenge(_)) {
-                    self.state = ExchangeState::Ntlm(ntlm);
-                }
-                step
+                self.resume_after(step, ExchangeState::Ntlm(ntlm))
             }
             ExchangeState::Scram(mut scram) => {
                 let step = scram.step(input).await;
-                if matches!(step, Step::Challenge(_)) {
-                    self.state = ExchangeState::Scram(scram);
-                }
-                step
+                self.resume_after(step, ExchangeState::Scram(scram))
             }
             ExchangeState::External => external::step(&self.inner, &self.origin, input).await,
             ExchangeState::Bearer(mut bearer) => {
                 let step = bearer.step(input).await;
-                if matches!(step, Step::Challenge(_)) {
-                    self.state = ExchangeState::Bearer(bearer);
-                }
-                step
+                self.resume_after(step, ExchangeState::Bearer(bearer))
             }
             ExchangeState::Finished => {
                 self.fail(AuthError::Malformed("the exchange is over".to_owned()))
             }
         }
+    }
+
+    /// Keeps the mechanism's state if `step` is a challenge. Any other step ends the exchange.
+    fn resume_after(&mut self, step: Step, state: ExchangeState) -> Step {
+        if matches!(step, Step::Challenge(_)) {
+            self.state = state;
+        }
+        step
     }
 
     /// Returns whether the exchange expects another NTLM message, raw or within SPNEGO.

@@ -236,6 +236,16 @@ async fn verify_password(
         }
         AppPasswordMatch::NotAppPassword => {}
     }
+    verify_account_password(inner, account, password, is_password_change).await
+}
+
+/// Verifies the account's own password, either locally or with its external directory.
+async fn verify_account_password(
+    inner: &Arc<AuthState>,
+    account: Arc<Account>,
+    password: &Password,
+    is_password_change: bool,
+) -> Result<VerifiedPassword, AuthError> {
     match (&account.origin, &account.state) {
         (AccountOrigin::Local, _) => {
             let verifier = account.user().and_then(|user| user.password.as_ref());

@@ -124,7 +124,7 @@ async fn change_by_password_modify(
     new: &Password,
     deadline: Instant,
 ) -> Result<(), VerifyError> {
-    let (entry, _permit, mut ldap, expired) =
+    let UserBind { entry, permit: _permit, mut ldap, expired } =
         bind_as_user(directories, source, account, old, deadline).await?;
     if expired {
         let text = "the directory lets nobody change a password that has expired";
@@ -155,7 +155,7 @@ async fn change_by_unicode_pwd(
     new: &Password,
     deadline: Instant,
 ) -> Result<(), VerifyError> {
-    let (entry, _permit, mut ldap, expired) =
+    let UserBind { entry, permit: _permit, mut ldap, expired } =
         bind_as_user(directories, source, account, old, deadline).await?;
     if expired && !lookup::bind_as_source(directories, source, &mut ldap).await? {
         return change_by_kerberos(directories, account, old, new).await;
@@ -175,21 +175,29 @@ async fn change_by_unicode_pwd(
     check_change_result(&answer, rules)
 }
 
-/// Binds as the user with the old password. Returns the entry, the permit, the connection and
-/// whether the password has expired, in which case the connection is not bound.
+/// A connection on which a user's old password was accepted.
+struct UserBind<'a> {
+    entry: UserEntry,
+    permit: SemaphorePermit<'a>,
+    ldap: Ldap,
+    /// The password has expired, so the connection is not bound.
+    expired: bool,
+}
+
+/// Binds as the user with the old password.
 async fn bind_as_user<'a>(
     directories: &'a ExternalDirectories,
     source: &SourceSpec,
     account: &Account,
     old: &Password,
     deadline: Instant,
-) -> Result<(UserEntry, SemaphorePermit<'a>, Ldap, bool), VerifyError> {
+) -> Result<UserBind<'a>, VerifyError> {
     let entry = lookup::user_entry(directories, source, account)?;
     let (permit, mut ldap) = directories.binder.connection(source, deadline).await?;
     let bound = ldap.with_controls(policy::request()).simple_bind(&entry.name, old.as_sent());
     match check_bind_result(&bound.await.map_err(connection_error)?) {
-        Ok(()) => Ok((entry, permit, ldap, false)),
-        Err(AuthError::PasswordExpired) => Ok((entry, permit, ldap, true)),
+        Ok(()) => Ok(UserBind { entry, permit, ldap, expired: false }),
+        Err(AuthError::PasswordExpired) => Ok(UserBind { entry, permit, ldap, expired: true }),
         Err(reason) => Err(VerifyError::Rejected(reason)),
     }
 }
