@@ -4,7 +4,7 @@
 use subtle::ConstantTimeEq;
 
 use crate::{
-    channel::ComputerAccount,
+    computer_account::ComputerAccount,
     crypto::{self, Key},
     error::ProtocolError,
     messages,

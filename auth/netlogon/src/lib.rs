@@ -14,6 +14,7 @@ mod association;
 mod backoff;
 mod channel;
 mod client;
+mod computer_account;
 mod crypto;
 mod endpoint_mapper;
 mod error;
@@ -30,8 +31,9 @@ mod seal;
 #[cfg(test)]
 mod tests;
 
-pub use channel::{ComputerAccount, DomainController};
+pub use channel::DomainController;
 pub use client::{BoxFuture, ChannelConfig, LogonDeadlines, NetlogonClient};
+pub use computer_account::ComputerAccount;
 pub use crypto::Key;
 pub use error::LogonError;
 pub use messages::{NetworkLogon, ValidationInfo};
