@@ -10,6 +10,7 @@
 
 mod client;
 pub(crate) mod codec;
+mod error;
 pub(crate) mod fuzz;
 pub(crate) mod invite_code;
 pub(crate) mod server;
@@ -23,7 +24,8 @@ use zeroize::Zeroizing;
 
 use crate::{NodeId, env::BoxFuture, network::Peer};
 
-pub use client::{JoinError, request_join};
+pub use client::request_join;
+pub use error::JoinError;
 pub use invite_code::{InviteCode, InviteCodeError, SecretVerifier};
 
 pub type InviteId = [u8; 16];

@@ -222,7 +222,7 @@ impl Links {
             match links.get(&peer.node) {
                 Some(links) => links.set_addresses(&peer.addresses),
                 None => {
-                    links.insert(peer.node, PeerLinks::start(inner, peer));
+                    links.insert(peer.node, dial::start_dialers(inner, peer));
                 }
             }
         }

@@ -15,11 +15,15 @@ mod record;
 mod recover;
 mod segment;
 mod segment_tag;
+mod shared_state;
 #[cfg(test)]
 mod tests;
 mod writer;
 
 pub(crate) use engine::SegmentedLog;
+
+/// The tracing target of the log's messages.
+const LOG_TARGET: &str = "operation";
 
 /// A callback that runs once, when the operation is durable or has failed.
 pub(crate) type Completion = Box<dyn FnOnce(Result<(), LogError>) + Send>;

@@ -14,6 +14,7 @@ pub(crate) mod fuzz;
 pub(crate) mod machine;
 pub(crate) mod runtime;
 pub(crate) mod snapshot;
+pub(crate) mod snapshot_dir;
 pub(crate) mod storage;
 #[cfg(test)]
 mod tests;

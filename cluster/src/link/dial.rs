@@ -20,12 +20,12 @@ use tokio::{
 use tokio_rustls::{TlsConnector, TlsStream};
 
 use super::{
-    LinksInner,
+    LinksInner, Peer,
     channel::Channel,
     connection::{CloseReason, Connection, ConnectionControl, KeepaliveConfig},
     frame::{FrameKind, Hello, VERSION},
     hello::{self, HelloError},
-    peer::PeerLinks,
+    peer::{CLASSES, PeerLinks},
     registry::LiveConnection,
     roles::ClientRole,
     verifier::{self, PeerCertVerifier},
@@ -81,6 +81,18 @@ impl DialError {
             ),
         }
     }
+}
+
+/// Starts connecting to a peer in all classes.
+pub(super) fn start_dialers(inner: &Arc<LinksInner>, peer: &Peer) -> Arc<PeerLinks> {
+    let links = Arc::new(PeerLinks::new(inner, peer));
+    for class in CLASSES {
+        let (inner, peer) = (Arc::clone(inner), Arc::clone(&links));
+        let dialer = Dialer { inner, peer, class, stop: links.stop_signal.subscribe() };
+        let spawner = Arc::clone(&dialer.inner.env.spawner);
+        spawner.spawn("dial", Box::pin(dialer.run()));
+    }
+    links
 }
 
 /// The task that keeps one peer connected in one class.

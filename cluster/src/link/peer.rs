@@ -8,10 +8,11 @@ use std::sync::{
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::{LinksInner, Peer, channel::Channel, dial::Dialer, peer_stats::PeerStats};
+use super::{LinksInner, Peer, channel::Channel, peer_stats::PeerStats};
 use crate::{NodeId, network::TrafficClass};
 
-const CLASSES: [TrafficClass; 3] = [TrafficClass::Raft, TrafficClass::Request, TrafficClass::Bulk];
+pub(super) const CLASSES: [TrafficClass; 3] =
+    [TrafficClass::Raft, TrafficClass::Request, TrafficClass::Bulk];
 
 /// The channels, addresses and measurements of one peer.
 pub(super) struct PeerLinks {
@@ -23,13 +24,12 @@ pub(super) struct PeerLinks {
     pub(super) level: AtomicU32,
     /// Interrupts the reconnection backoff, per class.
     pub(super) redial: [Notify; 3],
-    stop_signal: watch::Sender<bool>,
+    pub(super) stop_signal: watch::Sender<bool>,
 }
 
 impl PeerLinks {
-    /// Starts connecting to a peer.
-    pub(super) fn start(inner: &Arc<LinksInner>, peer: &Peer) -> Arc<Self> {
-        let links = Arc::new(Self {
+    pub(super) fn new(inner: &LinksInner, peer: &Peer) -> Self {
+        Self {
             node: peer.node,
             addresses: Mutex::new(peer.addresses.clone()),
             channels: CLASSES.map(|class| Arc::new(Channel::new(peer.node, class))),
@@ -37,14 +37,7 @@ impl PeerLinks {
             level: AtomicU32::new(0),
             redial: [const { Notify::const_new() }; 3],
             stop_signal: watch::Sender::new(false),
-        });
-        for class in CLASSES {
-            let (inner, peer) = (Arc::clone(inner), Arc::clone(&links));
-            let dialer = Dialer { inner, peer, class, stop: links.stop_signal.subscribe() };
-            let spawner = Arc::clone(&dialer.inner.env.spawner);
-            spawner.spawn("dial", Box::pin(dialer.run()));
         }
-        links
     }
 
     pub(super) fn channel(&self, class: TrafficClass) -> &Arc<Channel> {

@@ -9,12 +9,12 @@ use std::{
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::{
-    Completion, GroupLogState, LogError,
-    engine::{LOG_TARGET, SharedLogState},
+    Completion, GroupLogState, LOG_TARGET, LogError,
     memory::RecordLocation,
     record::{self, Record, RecordKind},
     recover::{DurableGroup, state_record},
     segment::{ActiveSegment, SegmentFiles, is_no_space},
+    shared_state::SharedLogState,
 };
 use crate::{
     GroupId, failpoint,

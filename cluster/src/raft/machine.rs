@@ -22,7 +22,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{
     Entry, LogId, Membership, SnapshotMeta, Types, codec,
-    snapshot::{self, SnapshotDir},
+    snapshot_dir::{SnapshotDir, clear_dir},
 };
 use crate::{
     AppliedPosition, Command, Environment, MachineError, OpenError, SchemaVersion, StateMachine,
@@ -180,7 +180,7 @@ impl MachineHandle {
         let snapshot_dir = SnapshotDir { dir: dir.clone(), disk: disk.clone() };
         let build = move |machine: &mut dyn StateMachine| {
             disk.create_dir_all(&dir)?;
-            snapshot::clear_dir(disk.as_ref(), &dir)?;
+            clear_dir(disk.as_ref(), &dir)?;
             // An error here fails only the snapshot, not the state machine.
             Ok(machine.snapshot(&dir).and_then(|work| Ok((work, machine.applied()?))))
         };

@@ -4,7 +4,7 @@
 use std::{
     collections::BTreeMap,
     io,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{
         Arc, Weak,
         atomic::{AtomicBool, Ordering},
@@ -15,7 +15,11 @@ use std::{
 use parking_lot::Mutex;
 use ring::digest;
 
-use super::{machine::MachineHandle, storage::IoThread};
+use super::{
+    machine::MachineHandle,
+    snapshot_dir::{SnapshotDir, clear_dir},
+    storage::IoThread,
+};
 use crate::{
     AppliedPosition, CopyRateLimiter, Environment, GroupId, NodeId, OpenError,
     env::{Disk, File},
@@ -101,26 +105,6 @@ fn read_exact_at(file: &dyn File, at: u64, len: usize) -> io::Result<Vec<u8>> {
     match file.read_at(&mut bytes, at)? == len {
         true => Ok(bytes),
         false => Err(io::ErrorKind::UnexpectedEof.into()),
-    }
-}
-
-/// Removes all files in a directory.
-pub(crate) fn clear_dir(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-    for file in disk.list(dir)? {
-        disk.remove(&file)?;
-    }
-    Ok(())
-}
-
-/// A directory with a complete snapshot. Its files are removed on drop.
-pub(crate) struct SnapshotDir {
-    pub dir: PathBuf,
-    pub disk: Arc<dyn Disk>,
-}
-
-impl Drop for SnapshotDir {
-    fn drop(&mut self) {
-        let _ = clear_dir(self.disk.as_ref(), &self.dir);
     }
 }
 

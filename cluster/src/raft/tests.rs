@@ -14,7 +14,7 @@ use openraft::{
 use super::{
     Types,
     machine::{MachineHandle, RaftMachine, SnapshotData},
-    snapshot::SnapshotDir,
+    snapshot_dir::SnapshotDir,
     storage::{IoThread, RaftLog},
 };
 use crate::{

@@ -7,7 +7,7 @@ use std::path::Path;
 use bytes::Bytes;
 
 use super::{
-    CHUNK_SIZE, SnapshotDir, SnapshotFile, SnapshotTransfers,
+    CHUNK_SIZE, SnapshotFile, SnapshotTransfers,
     receive::{self, IncomingSnapshot},
     send::{CHUNK_TIMEOUT, INSTALL_TIMEOUT},
     wire::{self, FetchRequest, ReadRequest, SnapshotOffer, SnapshotRequest},
@@ -16,7 +16,7 @@ use crate::{
     AppliedPosition, NodeId,
     env::Disk,
     network::{Network, Service},
-    raft::{LogId, codec},
+    raft::{LogId, codec, snapshot_dir::SnapshotDir},
 };
 
 /// The node from which a snapshot is fetched.

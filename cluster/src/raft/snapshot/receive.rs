@@ -7,7 +7,7 @@ use openraft::{async_runtime::WatchReceiver, storage::Snapshot, vote::leader_id_
 use parking_lot::RwLock;
 
 use super::{
-    MAX_FILES, MIN_FREE_SPACE, SnapshotDir, SnapshotFile, SnapshotTransfers,
+    MAX_FILES, MIN_FREE_SPACE, SnapshotFile, SnapshotTransfers,
     wire::{
         self, BeginRequest, BeginResponse, ChunkRequest, EndRequest, EndResponse, SnapshotRequest,
     },
@@ -15,7 +15,7 @@ use super::{
 use crate::{
     AppliedPosition, NodeId,
     env::{Disk, File, OpenMode},
-    raft::{Raft, SnapshotMeta, Vote, codec, machine::SnapshotData},
+    raft::{Raft, SnapshotMeta, Vote, codec, machine::SnapshotData, snapshot_dir::SnapshotDir},
 };
 
 /// The subdirectory of the group's snapshot directory that holds an incoming snapshot.
