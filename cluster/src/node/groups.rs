@@ -30,6 +30,13 @@ use crate::{
 /// How long a sole voter may take to elect itself, and then to replay its log.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A running state machine whose position is consistent with the log.
+struct OpenedMachine {
+    handle: MachineHandle,
+    snapshots: SnapshotTransfers,
+    raft_machine: RaftMachine,
+}
+
 impl Node {
     /// Starts a group on this node, and returns once its state machine has applied all entries that
     /// the log records as committed.
@@ -56,31 +63,18 @@ impl Node {
             if inner.groups.get(spec.id).is_some() {
                 return Err(OpenError::Group(format!("group {} runs already", spec.id.0)));
             }
-            let scratch = inner.options.log.join("copies").join(spec.id.0.to_string());
-            let handle = MachineHandle::start(&inner.env, &spec.name, machine, scratch.clone())?;
-            let (snapshot_io, engine) = (inner.snapshot_io.clone(), inner.engine.clone());
-            let snapshots =
-                SnapshotTransfers::new(spec.id, scratch, snapshot_io, handle.clone(), engine);
-            let mut raft_machine = RaftMachine::open(handle.clone()).await?;
-            match self.check_positions(&spec, &raft_machine) {
-                Err(OpenError::StateBehindLog(_)) if !others.is_empty() => {
-                    self.restore_state(&spec, &snapshots, others).await?;
-                    raft_machine = RaftMachine::open(handle.clone()).await?;
-                    self.check_positions(&spec, &raft_machine)?;
-                }
-                checked => checked?,
-            }
+            let OpenedMachine { handle, snapshots, raft_machine } =
+                self.open_machine(&spec, machine, others).await?;
             let log = self.raft_log(spec.id);
             let network = inner.options.network.clone();
             let voters = raft_machine.voters().into_iter().map(NodeId).collect();
             let measured = crate::group::max_round_trip(network.as_ref(), &voters);
             let timing = RaftTiming::for_round_trip(measured.unwrap_or_default());
             let registry = WeakGroupRegistry::new(&inner.groups);
-            let (group, peer_snapshots) = (spec.id, snapshots.clone());
             let peers = PeerFactory {
                 network: network.clone(),
-                group,
-                snapshots: peer_snapshots,
+                group: spec.id,
+                snapshots: snapshots.clone(),
                 registry: registry.clone(),
             };
             let (id, machine) = (inner.options.id, raft_machine.clone());
@@ -113,16 +107,47 @@ impl Node {
                     spec,
                 }),
             };
-            inner.groups.insert(group.clone());
-            if let Err(reason) = group.initialise().await {
-                inner.groups.remove(group.inner.spec.id);
-                return Err(self.start_error(&group.inner.machine, OpenError::Group(reason)));
-            }
-            checkpoint::spawn_checkpointer(&group);
-            crate::group::spawn_state_publisher(&group);
-            crate::group::spawn_maintenance(&group);
-            Ok(group)
+            self.activate(group).await
         })
+    }
+
+    /// Starts a group's state machine, and restores it from one of `others` if it is behind the log.
+    async fn open_machine(
+        &self,
+        spec: &GroupSpec,
+        machine: Box<dyn StateMachine>,
+        others: &[NodeId],
+    ) -> Result<OpenedMachine, OpenError> {
+        let inner = &self.inner;
+        let scratch = inner.options.log.join("copies").join(spec.id.0.to_string());
+        let handle = MachineHandle::start(&inner.env, &spec.name, machine, scratch.clone())?;
+        let (snapshot_io, engine) = (inner.snapshot_io.clone(), inner.engine.clone());
+        let snapshots =
+            SnapshotTransfers::new(spec.id, scratch, snapshot_io, handle.clone(), engine);
+        let mut raft_machine = RaftMachine::open(handle.clone()).await?;
+        match self.check_positions(spec, &raft_machine) {
+            Err(OpenError::StateBehindLog(_)) if !others.is_empty() => {
+                self.restore_state(spec, &snapshots, others).await?;
+                raft_machine = RaftMachine::open(handle.clone()).await?;
+                self.check_positions(spec, &raft_machine)?;
+            }
+            checked => checked?,
+        }
+        Ok(OpenedMachine { handle, snapshots, raft_machine })
+    }
+
+    /// Registers and initialises a group, then starts its background tasks.
+    async fn activate(&self, group: Group) -> Result<Group, OpenError> {
+        let inner = &self.inner;
+        inner.groups.insert(group.clone());
+        if let Err(reason) = group.initialise().await {
+            inner.groups.remove(group.inner.spec.id);
+            return Err(self.start_error(&group.inner.machine, OpenError::Group(reason)));
+        }
+        checkpoint::spawn_checkpointer(&group);
+        crate::group::spawn_state_publisher(&group);
+        crate::group::spawn_maintenance(&group);
+        Ok(group)
     }
 
     /// Transfers leadership, waits for pending proposals and stops a group on this node. Does
