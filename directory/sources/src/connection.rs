@@ -9,8 +9,8 @@ use ldap3::{
 };
 
 use crate::{
-    SourceError, ad::LdapEntry, connect::code, error::sanitize_message, locate::Controller,
-    reader::MAX_ENTRIES, referrals::Referrals,
+    SourceError, ad::LdapEntry, connect::code, entries::MAX_ENTRIES, error::sanitize_message,
+    locate::Controller, referrals::Referrals,
 };
 
 /// The timeout for receiving the next entry.

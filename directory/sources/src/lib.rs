@@ -16,6 +16,7 @@ mod cert_error;
 mod connect;
 mod connection;
 pub mod dn;
+mod entries;
 mod error;
 pub mod fuzz;
 pub mod join;

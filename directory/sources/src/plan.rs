@@ -22,11 +22,11 @@ use precedence::AddressPrecedence;
 
 use crate::{
     dn,
+    entries::ListedEntry,
     mapped::{
         EntryHeader, EntryHeaderKind, MailboxType, MappedEntry, MappedKind, MappedUser, MemberRef,
     },
     packed_list::PackedList,
-    reader::ListedEntry,
 };
 
 /// See [`AccountState::DISABLED_IN_SOURCE`].

@@ -12,7 +12,7 @@ use super::{AdReader, LdapEntry, photos_filter};
 use crate::{
     SourceError,
     connection::SearchParams,
-    reader::{MAX_ENTRIES, MappedEntries, PhotoCursor},
+    entries::{MAX_ENTRIES, MappedEntries, PhotoCursor},
 };
 
 /// LDAP_SERVER_DIRSYNC_OID.

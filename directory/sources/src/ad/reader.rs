@@ -13,12 +13,12 @@ use super::{
 use crate::{
     SourceError, Watermark,
     connection::{LdapConnection, SearchParams},
+    entries::{
+        ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, PhotoCursor, Photos, SyncStart,
+    },
     mail_attributes::EXCHANGE_ATTRIBUTES,
     mapped::{MappedEntry, MappingError},
     options::EffectiveOptions,
-    reader::{
-        ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, PhotoCursor, Photos, SyncStart,
-    },
     watermark::config_hash,
 };
 

@@ -6,10 +6,10 @@ use posthouse_directory::SourceKind;
 use crate::{
     ad::LdapEntry,
     attributes, dn,
+    entries::KeySet,
     mail_attributes::member_from_dn,
     mapped::{MailAttributes, MappedEntry, MappedKind, MappedUser, MappingError, MemberRef},
     options::{EffectiveOptions, EntryClass, Field, expiry, parse_generalized_time, parse_key},
-    reader::KeySet,
 };
 
 /// Returns the key of an entry. A key that is already known takes precedence over the first key

@@ -12,14 +12,14 @@ use crate::{
     connect::code,
     connection::{LdapConnection, SearchParams},
     dn,
+    entries::{
+        KeySet, ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, MemberName, PhotoCursor,
+        Photos, SyncStart,
+    },
     mapped::MappedEntry,
     options::{
         CLASSES, EffectiveOptions, EntryClass, Field, format_generalized_time, format_key,
         parse_generalized_time,
-    },
-    reader::{
-        KeySet, ListedEntry, MAX_ENTRIES, MAX_MEMBERS, MappedEntries, MemberName, PhotoCursor,
-        Photos, SyncStart,
     },
     watermark::config_hash,
 };

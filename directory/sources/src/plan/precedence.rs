@@ -10,9 +10,9 @@ use posthouse_directory::{AccountEntry, AccountId, AccountOriginView, AccountVie
 
 use super::{EntryRef, KnownAccounts, PlanConfig, SyncPlan, is_removed, source_key, source_state};
 use crate::{
+    entries::ListedEntry,
     mapped::{AddressKind, MappedEntry, MappedKind},
     packed_list::PackedList,
-    reader::ListedEntry,
 };
 
 /// The strongest claims to an address.

@@ -10,8 +10,9 @@ use posthouse_directory::{
 use super::actor;
 use crate::{
     SourceError,
+    entries::{ListedEntry, PhotoCursor},
     plan::MailChange,
-    reader::{ListedEntry, PhotoCursor, SourceReader},
+    reader::SourceReader,
 };
 
 /// The approximate size of one batch.

@@ -15,12 +15,13 @@ use tokio::time::Instant;
 use super::{SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing};
 use crate::{
     SourceError,
+    entries::{ListedEntry, MappedEntries, MemberName, SyncStart},
     options::EffectiveOptions,
     plan::{
         self, KnownAccounts, MAX_REPLICATION_LAG, PlanConfig, ReadResult, SyncPlan,
         WithheldRemovals,
     },
-    reader::{ListedEntry, MappedEntries, MemberName, SourceReader, SyncStart},
+    reader::SourceReader,
 };
 
 /// The interval of full syncs, which catch any missed change.

@@ -12,8 +12,9 @@ use posthouse_directory::{AccountEntry, AccountOriginView, SourceId};
 use super::SyncerInner;
 use crate::{
     SourceError, dn,
+    entries::{KeySet, ListedEntry},
     plan::is_removed,
-    reader::{KeySet, ListedEntry, SourceReader},
+    reader::SourceReader,
 };
 
 /// The result of a key listing.
