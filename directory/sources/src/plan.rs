@@ -1,6 +1,7 @@
 //! Computes the account changes that a sync requires. The planner is pure: it performs no I/O and
 //! has no clock or randomness of its own.
 
+mod entry;
 mod mail;
 mod precedence;
 
@@ -17,7 +18,6 @@ use posthouse_directory::{
 };
 
 pub use mail::MailChange;
-use mail::MailResolver;
 use precedence::AddressPrecedence;
 
 use crate::{
@@ -28,6 +28,7 @@ use crate::{
     },
     packed_list::PackedList,
 };
+use entry::EntryPlanner;
 
 /// See [`AccountState::DISABLED_IN_SOURCE`].
 pub const DISABLED_IN_SOURCE: &str = AccountState::DISABLED_IN_SOURCE;
@@ -199,80 +200,14 @@ pub fn plan_sync(
     let builder =
         AccountBuilder { config, ids: &ids, login_owners: &login_owners, members: &members };
     let precedence = AddressPrecedence::new(config, &read.entries, &entries);
-    let mut external_addresses = 0;
-    let (mut turned, mut to_disable) = (Vec::new(), Vec::new());
+    let mut planner = EntryPlanner::new(builder, precedence, previous, &mut plan);
     for EntryRef { index, header } in &entries {
-        let (Some(id), Some(mut entry)) = (ids.get(header.key), read.entries.get(*index)) else {
-            continue;
-        };
-        let before = known.get(header.key).and_then(|known| known.account());
-        if let (Some(user), MappedKind::Resource { disabled, .. }) =
-            (before.as_ref().filter(|before| before.user().is_some()), &entry.kind)
-        {
-            // The mailbox may contain mail, so the account stays a user until an administrator
-            // removes it.
-            turned.push(header.dn);
-            to_disable.extend((*disabled && user.state == AccountState::Enabled).then_some(*id));
-            continue;
-        }
-        let collided = previous.collisions.contains_key(id);
-        let outranked = precedence.outranked(&entry);
-        // The account name may be derived from an address; an outranked address is the last choice for that.
-        entry.addresses.sort_by_key(|address| outranked.contains(address));
-        let mut account = builder.build_account(*id, &entry, before.as_ref());
-        external_addresses += entry.addresses.len().saturating_sub(account.addresses.len());
-        account.addresses.retain(|address| !outranked.contains(address));
-        if !outranked.is_empty() {
-            plan.warnings.push(format!(
-                "{} does not receive mail for {}, because another entry has a proxy address that takes precedence",
-                entry.dn,
-                outranked.join(", ")
-            ));
-        }
-        if let Some(before) = before.as_ref().filter(|before| {
-            previous.is_disabled_locally(before.id, &before.state)
-                || config.is_stale_entry(&entry, before)
-        }) {
-            account.state = before.state.clone();
-        }
-        if config.mail_attributes {
-            let resolver = MailResolver { ids: &ids, members: &members };
-            let (source_mail, complete) = resolver.resolve(&entry.mail);
-            let sid = match &entry.kind {
-                MappedKind::User(user) => user.sid.clone(),
-                _ => None,
-            };
-            let source_mail = SourceAttributes { sid, outranked, ..source_mail };
-            if !complete {
-                plan.unresolved.push(header.key.to_vec());
-            }
-            let old = previous.source_mail.get(id);
-            let was_hidden = old.is_some_and(|old| old.hidden);
-            let turned = before.as_ref().filter(|_| source_mail.hidden != was_hidden);
-            let published = turned
-                .is_some_and(|b| b.published == source_mail.hidden)
-                .then_some(!source_mail.hidden);
-            let max_send_size = entry.mail.max_send_size.filter(|_| before.is_none());
-            let same = *old.unwrap_or(&SourceAttributes::default()) == source_mail;
-            if !same || published.is_some() || max_send_size.is_some() {
-                plan.mail.push(MailChange { account: *id, source_mail, published, max_send_size });
-            }
-        }
-        plan.mapped.push(*id);
-        let extra_addresses =
-            previous.extra_addresses.get(id).map(Vec::as_slice).unwrap_or_default();
-        if before.is_none_or(|before| collided || !is_unchanged(&before, &account, extra_addresses))
-            && plan.changed.push(&account).is_err()
-        {
-            plan.warnings.push(format!("{} is too large; it is left as it is", entry.dn));
+        if let (Some(id), Some(entry)) = (ids.get(header.key), read.entries.get(*index)) {
+            let before = known.get(header.key).and_then(|known| known.account());
+            planner.plan_entry(*id, *header, entry, before.as_ref());
         }
     }
-    if external_addresses > 0 {
-        plan.warnings.push(format!(
-            "{external_addresses} addresses are in domains that are not ours; they are left out"
-        ));
-    }
-    warn_of_users_now_resources(&turned, &mut plan);
+    let to_disable = planner.finish();
     plan_removals(config, previous, read, (existing.as_ref(), &rekeyed), &entries, &mut plan);
     plan.disables.extend(to_disable.into_iter().map(|id| (id, DISABLED_IN_SOURCE.to_owned())));
     if config.mail_attributes && !read.is_full {
@@ -309,21 +244,6 @@ impl PlanConfig {
                 .changed
                 .is_none_or(|changed| changed.after(CLOCK_SKEW_TOLERANCE) < before.changed)
     }
-}
-
-/// Warns about local users whose directory entries are now rooms or equipment.
-fn warn_of_users_now_resources(names: &[&str], plan: &mut SyncPlan) {
-    const MAX_LISTED: usize = 5;
-    if names.is_empty() {
-        return;
-    }
-    plan.warnings.push(format!(
-        "{} rooms or things of the directory are users here, from before: {}{}. Remove these users; they become rooms when \
-         everything is read again, once a day or after a change of the mapping",
-        names.len(),
-        names.iter().take(MAX_LISTED).copied().collect::<Vec<_>>().join("; "),
-        if names.len() > MAX_LISTED { "; …" } else { "" }
-    ));
 }
 
 /// Returns the keys of all existing entries, if they are known.
@@ -618,13 +538,43 @@ fn plan_removals(
     if missing.is_empty() {
         return;
     }
+    let missing = MissingAccounts { accounts: missing, active: active().count(), all_missing };
+    let missing = apply_removal_threshold(config, previous, missing, plan);
+    let cause = |account: &AccountEntry| {
+        let existing =
+            existing.zip(source_key(&account.view())).is_some_and(|(keys, key)| keys.contains(key));
+        match existing {
+            true => NOT_SELECTED,
+            false => DELETED_IN_SOURCE,
+        }
+    };
+    plan.disables =
+        missing.iter().map(|account| (account.id(), cause(account).to_owned())).collect();
+}
+
+/// The active accounts that the source no longer has.
+struct MissingAccounts<'a> {
+    accounts: Vec<&'a AccountEntry>,
+    /// The number of active accounts, including the missing ones.
+    active: usize,
+    /// Every active account is missing, which suggests a faulty response.
+    all_missing: bool,
+}
+
+/// Returns the missing accounts that may be disabled now, and withholds the others in `plan`.
+fn apply_removal_threshold<'a>(
+    config: &PlanConfig,
+    previous: &KnownAccounts,
+    missing: MissingAccounts<'a>,
+    plan: &mut SyncPlan,
+) -> Vec<&'a AccountEntry> {
+    let MissingAccounts { accounts: missing, active, all_missing } = missing;
     let recent_removals = previous
         .accounts
         .iter()
         .map(AccountEntry::view)
         .filter(|a| is_removed(a) && config.now.since(a.changed) < REMOVAL_WINDOW)
         .count();
-    let active = active().count();
     let total = active + recent_removals;
     let percent = usize::from(config.removal_threshold_percent);
     let allowed = MIN_REMOVAL_THRESHOLD.max(total.saturating_mul(percent) / 100);
@@ -647,16 +597,7 @@ fn plan_removals(
     } else {
         missing.extend(unverified);
     }
-    let cause = |account: &AccountEntry| {
-        let existing =
-            existing.zip(source_key(&account.view())).is_some_and(|(keys, key)| keys.contains(key));
-        match existing {
-            true => NOT_SELECTED,
-            false => DELETED_IN_SOURCE,
-        }
-    };
-    plan.disables =
-        missing.iter().map(|account| (account.id(), cause(account).to_owned())).collect();
+    missing
 }
 
 /// Withholds new accounts that have the login names of missing ones. Many such pairs indicate a

@@ -63,17 +63,14 @@ impl SyncerInner {
         // Once a lagging server has caught up, a full sync picks up the changes that it lacked.
         let caught_up =
             state.failover_at.is_some_and(|since| since.elapsed() >= MAX_REPLICATION_LAG);
-        let mode = match caught_up {
-            true => SyncMode::Full,
-            false => state.choose_mode(start, options.is_selective()),
-        };
+        let selective = options.is_selective();
+        let mode = if caught_up { SyncMode::Full } else { state.choose_mode(start, selective) };
         if mode == SyncMode::Skip {
             return Ok(status);
         }
         if reader.server_changed() {
             state.failover_at = Some(Instant::now());
         }
-        let selective = options.is_selective();
         let known = self.directory.accounts_of(spec.id);
         reader.set_known_keys(listing::account_keys(&known));
         let (mut result, mut warnings) =
@@ -82,14 +79,7 @@ impl SyncerInner {
         let mode = if result.is_full { SyncMode::Full } else { mode };
         status.full = mode == SyncMode::Full;
         let mut config = self.plan_config(spec, &options, &reader, state);
-        let mut plan = self.plan(&config, spec, &result);
-        let names =
-            if status.full { Vec::new() } else { self.new_or_renamed_members(&config, &plan) };
-        if !names.is_empty() {
-            let groups = reader.read_groups_of(&names).await?;
-            merge(&mut result, groups);
-            plan = self.plan(&config, spec, &result);
-        }
+        let mut plan = self.plan_with_groups(&config, spec, &mut reader, &mut result, mode).await?;
         if !plan.keys_to_verify.is_empty() {
             let deleted = self
                 .verify_deleted(spec, &options, password, &mut reader, &plan.keys_to_verify)
@@ -99,36 +89,12 @@ impl SyncerInner {
                 plan = self.plan(&config, spec, &result);
             }
         }
-        // A competitor may have competitors of its own for its other addresses. Each account is
-        // requested once, so the loop ends.
-        let mut requested = HashSet::new();
-        loop {
-            let mut competitors = std::mem::take(&mut plan.competitors);
-            competitors.retain(|competitor| requested.insert(competitor.key.clone()));
-            if competitors.is_empty() {
-                break;
-            }
-            merge(&mut result, reader.read_accounts(&competitors).await?);
-            result.refetched.append(&mut competitors);
-            plan = self.plan(&config, spec, &result);
-        }
+        self.read_competitors(&config, spec, &mut reader, &mut result, &mut plan).await?;
         warnings.extend(reader.referral_warnings());
         warnings.append(&mut plan.warnings);
         warnings.truncate(MAX_WARNINGS);
-        // An incremental sync cannot tell which accounts are no longer selected, so withheld
-        // removals remain until the next full sync.
         let has_pending_removals = state.withheld.is_some() || state.removals_confirmed;
-        let still_withheld = state.withheld.filter(|_| !status.full && options.is_selective());
-        state.withheld = plan.withheld.or(still_withheld);
-        status.withheld = state.withheld;
-        status.problem = state.withheld.map(confirmation_message).unwrap_or_default();
-        status.changed = plan.changed.len();
-        status.disabled = plan.disables.len();
-        if status.full {
-            state.warnings.clone_from(&warnings);
-            status.warnings.clear();
-        }
-        status.warnings.append(&mut warnings);
+        state.report_plan(&plan, warnings, selective, &mut status);
         let refetched = std::mem::take(&mut result.refetched);
         // Free these early: for a large directory they use as much memory as the accounts
         // themselves.
@@ -141,23 +107,55 @@ impl SyncerInner {
         self.record_ignored(spec.id, &refetched, &mut state.ignored);
         state.record_unresolved(unresolved, has_new_accounts, status.full, &refetched);
         state.always_full = status.full && reader.watermark().is_none();
-        if status.full {
-            state.last_full = Some(Instant::now());
-            state.full_duration = started.elapsed();
-            state.needs_full_sync = false;
-            state.failover_at.take_if(|since| since.elapsed() >= MAX_REPLICATION_LAG);
-        }
-        // This flag is cleared only after the write, because unwritten changes must be detected
-        // again.
-        state.needs_listing =
-            matches!(mode, SyncMode::Incremental { listing: false, .. }) || state.has_refetches();
-        if has_pending_removals && state.withheld.is_none() {
-            // The new accounts that were withheld together with the removals can now be created.
-            state.ignored.clear();
-            state.needs_listing = true;
-        }
-        state.removals_confirmed = false;
+        state.record_completion(mode, started, has_pending_removals);
         Ok(status)
+    }
+
+    /// Plans the changes. An incremental sync also reads the groups of new and renamed accounts,
+    /// because these groups have not changed in the source.
+    async fn plan_with_groups(
+        &self,
+        config: &PlanConfig,
+        spec: &SourceSpec,
+        reader: &mut SourceReader,
+        result: &mut ReadResult,
+        mode: SyncMode,
+    ) -> Result<SyncPlan, SourceError> {
+        let mut plan = self.plan(config, spec, result);
+        let names = if mode == SyncMode::Full {
+            Vec::new()
+        } else {
+            self.new_or_renamed_members(config, &plan)
+        };
+        if !names.is_empty() {
+            merge(result, reader.read_groups_of(&names).await?);
+            plan = self.plan(config, spec, result);
+        }
+        Ok(plan)
+    }
+
+    /// Reads the accounts that compete with the plan for an address, and plans again.
+    async fn read_competitors(
+        &self,
+        config: &PlanConfig,
+        spec: &SourceSpec,
+        reader: &mut SourceReader,
+        result: &mut ReadResult,
+        plan: &mut SyncPlan,
+    ) -> Result<(), SourceError> {
+        // A competitor may have competitors of its own for its other addresses. Each account is
+        // requested once, so the loop ends.
+        let mut requested = HashSet::new();
+        loop {
+            let mut competitors = std::mem::take(&mut plan.competitors);
+            competitors.retain(|competitor| requested.insert(competitor.key.clone()));
+            if competitors.is_empty() {
+                return Ok(());
+            }
+            merge(result, reader.read_accounts(&competitors).await?);
+            result.refetched.append(&mut competitors);
+            *plan = self.plan(config, spec, result);
+        }
     }
 
     async fn propose(
@@ -340,6 +338,49 @@ impl SyncState {
             true => SyncMode::Full,
             false => SyncMode::Incremental { since, listing },
         }
+    }
+
+    /// Records the withheld removals and the warnings of a plan, and reports the plan in `status`.
+    fn report_plan(
+        &mut self,
+        plan: &SyncPlan,
+        mut warnings: Vec<String>,
+        selective: bool,
+        status: &mut SourceStatus,
+    ) {
+        // An incremental sync cannot tell which accounts are no longer selected, so withheld
+        // removals remain until the next full sync.
+        let still_withheld = self.withheld.filter(|_| !status.full && selective);
+        self.withheld = plan.withheld.or(still_withheld);
+        status.withheld = self.withheld;
+        status.problem = self.withheld.map(confirmation_message).unwrap_or_default();
+        status.changed = plan.changed.len();
+        status.disabled = plan.disables.len();
+        if status.full {
+            self.warnings.clone_from(&warnings);
+            status.warnings.clear();
+        }
+        status.warnings.append(&mut warnings);
+    }
+
+    /// Records that all changes of a sync have been written.
+    fn record_completion(&mut self, mode: SyncMode, started: Instant, had_pending_removals: bool) {
+        if mode == SyncMode::Full {
+            self.last_full = Some(Instant::now());
+            self.full_duration = started.elapsed();
+            self.needs_full_sync = false;
+            self.failover_at.take_if(|since| since.elapsed() >= MAX_REPLICATION_LAG);
+        }
+        // This flag is cleared only after the write, because unwritten changes must be detected
+        // again.
+        self.needs_listing =
+            matches!(mode, SyncMode::Incremental { listing: false, .. }) || self.has_refetches();
+        if had_pending_removals && self.withheld.is_none() {
+            // The new accounts that were withheld together with the removals can now be created.
+            self.ignored.clear();
+            self.needs_listing = true;
+        }
+        self.removals_confirmed = false;
     }
 }
 

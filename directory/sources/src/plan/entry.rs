@@ -1,0 +1,154 @@
+//! Plans the changes to the account of each entry that a sync has read.
+
+use posthouse_directory::{Account, AccountId, AccountState, SourceAttributes};
+
+use super::{
+    AccountBuilder, KnownAccounts, MailChange, SyncPlan, is_unchanged, mail::MailResolver,
+    precedence::AddressPrecedence,
+};
+use crate::mapped::{EntryHeader, MappedEntry, MappedKind};
+
+/// Adds the changes for one entry after another to a plan.
+pub(super) struct EntryPlanner<'a> {
+    builder: AccountBuilder<'a>,
+    precedence: AddressPrecedence<'a>,
+    previous: &'a KnownAccounts,
+    plan: &'a mut SyncPlan,
+    /// The number of addresses that were omitted because their domains are not hosted.
+    external_addresses: usize,
+    /// The DNs of the users whose entries have become resources.
+    now_resources: Vec<&'a str>,
+    /// Those of these users whose entries are disabled.
+    to_disable: Vec<AccountId>,
+}
+
+impl<'a> EntryPlanner<'a> {
+    pub(super) fn new(
+        builder: AccountBuilder<'a>,
+        precedence: AddressPrecedence<'a>,
+        previous: &'a KnownAccounts,
+        plan: &'a mut SyncPlan,
+    ) -> Self {
+        Self {
+            builder,
+            precedence,
+            previous,
+            plan,
+            external_addresses: 0,
+            now_resources: Vec::new(),
+            to_disable: Vec::new(),
+        }
+    }
+
+    /// Plans the account of an entry. `before` is its current state, if it exists.
+    pub(super) fn plan_entry(
+        &mut self,
+        id: AccountId,
+        header: EntryHeader<'a>,
+        mut entry: MappedEntry,
+        before: Option<&Account>,
+    ) {
+        let (config, previous) = (self.builder.config, self.previous);
+        if let (Some(user), MappedKind::Resource { disabled, .. }) =
+            (before.filter(|before| before.user().is_some()), &entry.kind)
+        {
+            // The mailbox may contain mail, so the account stays a user until an administrator
+            // removes it.
+            self.now_resources.push(header.dn);
+            self.to_disable
+                .extend((*disabled && user.state == AccountState::Enabled).then_some(id));
+            return;
+        }
+        let collided = previous.collisions.contains_key(&id);
+        let outranked = self.precedence.outranked(&entry);
+        // The account name may be derived from an address; an outranked address is the last choice
+        // for that.
+        entry.addresses.sort_by_key(|address| outranked.contains(address));
+        let mut account = self.builder.build_account(id, &entry, before);
+        self.external_addresses += entry.addresses.len().saturating_sub(account.addresses.len());
+        account.addresses.retain(|address| !outranked.contains(address));
+        if !outranked.is_empty() {
+            self.plan.warnings.push(format!(
+                "{} does not receive mail for {}, because another entry has a proxy address that takes precedence",
+                entry.dn,
+                outranked.join(", ")
+            ));
+        }
+        if let Some(before) = before.filter(|before| {
+            previous.is_disabled_locally(before.id, &before.state)
+                || config.is_stale_entry(&entry, before)
+        }) {
+            account.state = before.state.clone();
+        }
+        if config.mail_attributes {
+            self.plan_mail_attributes(id, header.key, &entry, before, outranked);
+        }
+        self.plan.mapped.push(id);
+        let extra_addresses =
+            previous.extra_addresses.get(&id).map(Vec::as_slice).unwrap_or_default();
+        if before.is_none_or(|before| collided || !is_unchanged(before, &account, extra_addresses))
+            && self.plan.changed.push(&account).is_err()
+        {
+            self.plan.warnings.push(format!("{} is too large; it is left as it is", entry.dn));
+        }
+    }
+
+    fn plan_mail_attributes(
+        &mut self,
+        id: AccountId,
+        key: &[u8],
+        entry: &MappedEntry,
+        before: Option<&Account>,
+        outranked: Vec<String>,
+    ) {
+        let resolver = MailResolver { ids: self.builder.ids, members: self.builder.members };
+        let (source_mail, complete) = resolver.resolve(&entry.mail);
+        let sid = match &entry.kind {
+            MappedKind::User(user) => user.sid.clone(),
+            _ => None,
+        };
+        let source_mail = SourceAttributes { sid, outranked, ..source_mail };
+        if !complete {
+            self.plan.unresolved.push(key.to_vec());
+        }
+        let old = self.previous.source_mail.get(&id);
+        let was_hidden = old.is_some_and(|old| old.hidden);
+        let published = before
+            .filter(|_| source_mail.hidden != was_hidden)
+            .is_some_and(|before| before.published == source_mail.hidden)
+            .then_some(!source_mail.hidden);
+        let max_send_size = entry.mail.max_send_size.filter(|_| before.is_none());
+        let same = *old.unwrap_or(&SourceAttributes::default()) == source_mail;
+        if !same || published.is_some() || max_send_size.is_some() {
+            self.plan.mail.push(MailChange { account: id, source_mail, published, max_send_size });
+        }
+    }
+
+    /// Adds the warnings that concern several entries. Returns the users who must be disabled
+    /// because their entries have become disabled resources.
+    pub(super) fn finish(self) -> Vec<AccountId> {
+        let Self { plan, external_addresses, now_resources, to_disable, .. } = self;
+        if external_addresses > 0 {
+            plan.warnings.push(format!(
+                "{external_addresses} addresses are in domains that are not ours; they are left out"
+            ));
+        }
+        warn_of_users_now_resources(&now_resources, plan);
+        to_disable
+    }
+}
+
+/// Warns about local users whose directory entries are now rooms or equipment.
+fn warn_of_users_now_resources(names: &[&str], plan: &mut SyncPlan) {
+    const MAX_LISTED: usize = 5;
+    if names.is_empty() {
+        return;
+    }
+    plan.warnings.push(format!(
+        "{} rooms or things of the directory are users here, from before: {}{}. Remove these users; they become rooms when \
+         everything is read again, once a day or after a change of the mapping",
+        names.len(),
+        names.iter().take(MAX_LISTED).copied().collect::<Vec<_>>().join("; "),
+        if names.len() > MAX_LISTED { "; …" } else { "" }
+    ));
+}
