@@ -6,8 +6,11 @@ use ical::tree::cst::IcalCst;
 use super::{
     CalendarOwner, ItipMessage, ItipMethod, SchedulingError, SchedulingResult, is_server_scheduled,
     meeting::{Meeting, MeetingItem},
-    object::{build_object, component_at, create_override, minimal_component, participant_lines},
-    receive::{dtstamp, set_partstat},
+    object::{
+        build_object, component_at, create_override, minimal_component, participant_lines,
+        set_partstat,
+    },
+    receive::dtstamp,
     state,
 };
 use crate::content_line::{EditProperties, Property, set_parameter};

@@ -10,7 +10,7 @@ use ical::tree::{
     wire::IcalWire,
 };
 
-use super::ItipMethod;
+use super::{CalendarOwner, ItipMethod};
 use crate::{
     calendar::Calendar,
     calendar_user,
@@ -258,5 +258,15 @@ pub(crate) fn component_at<'t, 'c>(
     match tree.items.get_mut(index) {
         Some(IcalItem::Component(part)) => Some(part),
         _ => None,
+    }
+}
+
+/// Sets the owner's participation status.
+pub(super) fn set_partstat(part: &mut IcalCst<'_>, partstat: &str, owner: CalendarOwner<'_>) {
+    for line in participant_lines(part) {
+        let attendee = Property(line);
+        if attendee.is("ATTENDEE") && calendar_user::has_any_address(attendee, owner.addresses) {
+            set_parameter(line, "PARTSTAT", partstat);
+        }
     }
 }

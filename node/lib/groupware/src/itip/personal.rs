@@ -5,8 +5,7 @@ use ical::tree::cst::{IcalCst, IcalItem};
 use super::{
     CalendarOwner,
     meeting::{Meeting, MeetingItem},
-    object::{add_exdates, component_at, create_override},
-    receive::set_partstat,
+    object::{add_exdates, component_at, create_override, set_partstat},
     state,
 };
 use crate::{

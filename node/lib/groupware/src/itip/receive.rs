@@ -6,7 +6,7 @@ use ical::tree::cst::{IcalCst, IcalItem};
 use super::{
     CalendarOwner,
     meeting::{Meeting, MeetingItem},
-    object::{REPLY_STAMP, component_at, create_override, participant_lines},
+    object::{REPLY_STAMP, component_at, create_override, participant_lines, set_partstat},
     personal, state,
 };
 use crate::{
@@ -316,16 +316,6 @@ fn finalise(
     owner.zones.add_missing_vtimezones(&mut calendar.tree, owner.now);
     // Any text around the VCALENDAR in the email is dropped.
     calendar.tree.to_bytes()
-}
-
-/// Sets the owner's participation status.
-pub(super) fn set_partstat(part: &mut IcalCst<'_>, partstat: &str, owner: CalendarOwner<'_>) {
-    for line in participant_lines(part) {
-        let attendee = Property(line);
-        if attendee.is("ATTENDEE") && calendar_user::has_any_address(attendee, owner.addresses) {
-            set_parameter(line, "PARTSTAT", partstat);
-        }
-    }
 }
 
 fn apply_cancel(
