@@ -84,6 +84,16 @@ struct Override<'c> {
     this_and_future: Option<(i64, EventDuration)>,
 }
 
+/// An override with `RANGE=THISANDFUTURE`, which also applies to all later instances.
+struct RangeOverride<'c> {
+    /// The recurrence ID of the first instance to which the override applies.
+    from: i64,
+    /// The number of seconds by which the instances are moved.
+    shift: i64,
+    length: EventDuration,
+    component: Component<'c>,
+}
+
 /// The recurrence set of one object, which can be queried by time range.
 pub(crate) struct RecurrenceSet<'c> {
     zones: &'c TimeZones,
@@ -214,10 +224,12 @@ impl<'c> RecurrenceSet<'c> {
     }
 
     /// Returns the overrides with `RANGE=THISANDFUTURE`.
-    fn range_overrides(&self) -> Vec<(i64, (i64, EventDuration), Component<'c>)> {
+    fn range_overrides(&self) -> Vec<RangeOverride<'c>> {
         (self.overrides.iter())
             .filter_map(|exception| {
-                Some((exception.id, exception.this_and_future?, exception.instance.component))
+                let (shift, length) = exception.this_and_future?;
+                let component = exception.instance.component;
+                Some(RangeOverride { from: exception.id, shift, length, component })
             })
             .collect()
     }
@@ -440,10 +452,10 @@ impl<'c> RecurrenceSet<'c> {
         span: TimeRange,
     ) -> impl Iterator<Item = Instance<'c>> + use<'s, 'c> {
         let futures = self.range_overrides();
-        let moved = futures.iter().map(|(_, (shift, _), _)| *shift);
+        let moved = futures.iter().map(|range| range.shift);
         let (early, late) =
             moved.fold((0, 0), |(early, late), shift| (shift.min(early), shift.max(late)));
-        let lengths = futures.iter().map(|(_, (_, length), _)| length.max_seconds());
+        let lengths = futures.iter().map(|range| range.length.max_seconds());
         let periods = self.rdates.iter().filter_map(|(_, duration)| *duration);
         let lookback = lengths.chain(periods).chain([self.length.max_seconds()]).fold(0, i64::max);
         let lookback = lookback.saturating_add(late);
@@ -492,11 +504,11 @@ impl<'c> RecurrenceSet<'c> {
     fn regular_instance(
         &self,
         recurrence_id: i64,
-        futures: &[(i64, (i64, EventDuration), Component<'c>)],
+        futures: &[RangeOverride<'c>],
     ) -> Option<Instance<'c>> {
-        let after = futures.partition_point(|(from, ..)| *from <= recurrence_id).checked_sub(1);
+        let after = futures.partition_point(|range| range.from <= recurrence_id).checked_sub(1);
         let (shift, length, master) = match after.and_then(|index| futures.get(index)) {
-            Some((_, (shift, length), master)) => (*shift, *length, *master),
+            Some(range) => (range.shift, range.length, range.component),
             None => (0, self.length, self.master?),
         };
         let local = recurrence_id.saturating_add(shift);

@@ -216,92 +216,108 @@ fn apply_request(
             Err(IgnoreReason::Outdated)
         }
         (Some(series), Some(before)) if is_known(series, before) => Err(IgnoreReason::Unchanged),
-        (Some(series), before) => {
-            // An override from the same second arrived in a message of its own, unless the stored master component is from that second too.
-            let sent = dtstamp(series.part);
-            let keeps_ties = !sent.is_empty() && before.is_none_or(|old| dtstamp(old.part) != sent);
-            let is_later = |stamp: String| stamp > sent || (keeps_ties && stamp == sent);
-            // Overrides that were sent after this version of the master component are kept.
-            let later = stored.items.iter().filter(|item| {
-                item.recurrence_id.is_some_and(|id| {
-                    is_later(dtstamp(item.part))
-                        && message
-                            .find_override(id)
-                            .is_none_or(|other| version_key(other) < version_key(item))
-                })
-            });
-            let mut later: Vec<&MeetingItem<'_>> = later.collect();
-            let is_kept = |id: i64| later.iter().any(|later| later.recurrence_id == Some(id));
-            let overrides = personal::recreate_overrides((message, &new), stored, is_kept, owner);
-            let exdates = personal::keep_exdates((message, &mut new), stored, owner);
-            let is_excluded =
-                |item: &MeetingItem<'_>| item.recurrence_id.is_some_and(|id| exdates.contains(&id));
-            later.retain(|item| !is_excluded(item));
-            for item in &message.items {
-                let before = stored.counterpart(item.recurrence_id);
-                let is_replaced =
-                    later.iter().any(|later| later.recurrence_id == item.recurrence_id);
-                if let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_replaced)
-                {
-                    personal::keep_settings(part, item, before, owner);
-                }
-            }
-            let replaced: Vec<usize> = (message.items.iter())
-                .filter(|item| {
-                    is_excluded(item)
-                        || later.iter().any(|later| later.recurrence_id == item.recurrence_id)
-                })
-                .map(|item| item.index)
-                .collect();
-            let mut at = 0;
-            new.tree.items.retain(|_| {
-                at += 1;
-                !replaced.contains(&(at - 1))
-            });
-            let later = later
-                .into_iter()
-                .map(|item| IcalItem::Component(Box::new(item.part.to_editable())));
-            new.tree.items.extend(later);
-            let overrides = overrides.into_iter().map(|part| IcalItem::Component(Box::new(part)));
-            new.tree.items.extend(overrides);
-            state::set_attendee_exdates(&mut new, Some(series.part), &exdates, owner.zones);
-            personal::keep_private(&mut new, stored);
-            Ok(finalise(new, message, Some(stored), owner))
-        }
-        // The message updates individual instances, and the rest of the stored object is kept.
-        (None, series) => {
-            let mut changed = stored.calendar.editable();
-            let mut is_older = true;
-            for item in &message.items {
-                let known = item.recurrence_id.and_then(|id| stored.find_override(id));
-                let is_stale = match (known, series) {
-                    (Some(known), _) if is_known(item, known) => true,
-                    (Some(known), _) if !is_derived(known, series) => {
-                        version_key(item) < version_key(known)
-                    }
-                    (_, Some(series)) => dtstamp(item.part) < dtstamp(series.part),
-                    (_, None) => false,
-                };
-                let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_stale)
-                else {
-                    continue;
-                };
-                is_older = false;
-                personal::keep_settings(part, item, known.or(series), owner);
-                let part = IcalItem::Component(Box::new(part.clone()));
-                let count = changed.tree.items.len();
-                match known.and_then(|known| changed.tree.items.get_mut(known.index)) {
-                    Some(slot) => *slot = part,
-                    None if count >= MAX_COMPONENTS => return Err(IgnoreReason::TooManyOverrides),
-                    None => changed.tree.items.push(part),
-                }
-            }
-            if is_older {
-                return Err(IgnoreReason::Outdated);
-            }
-            Ok(finalise(changed, message, Some(stored), owner))
+        (Some(series), _) => Ok(replace_series(message, series, new, stored, owner)),
+        (None, _) => update_instances(message, new, stored, is_known, owner),
+    }
+}
+
+/// Replaces the stored object with `new`, the editable copy of a message whose master component is
+/// `series`. Later overrides and the attendee's own settings are kept.
+fn replace_series<'c>(
+    message: &Meeting<'_>,
+    series: &MeetingItem<'_>,
+    mut new: Calendar<'c>,
+    stored: &Meeting<'c>,
+    owner: CalendarOwner<'_>,
+) -> Vec<u8> {
+    let before = stored.master();
+    // An override from the same second arrived in a message of its own, unless the stored master component is from that second too.
+    let sent = dtstamp(series.part);
+    let keeps_ties = !sent.is_empty() && before.is_none_or(|old| dtstamp(old.part) != sent);
+    let is_later = |stamp: String| stamp > sent || (keeps_ties && stamp == sent);
+    // Overrides that were sent after this version of the master component are kept.
+    let later = stored.items.iter().filter(|item| {
+        item.recurrence_id.is_some_and(|id| {
+            is_later(dtstamp(item.part))
+                && message
+                    .find_override(id)
+                    .is_none_or(|other| version_key(other) < version_key(item))
+        })
+    });
+    let mut later: Vec<&MeetingItem<'_>> = later.collect();
+    let is_kept = |id: i64| later.iter().any(|later| later.recurrence_id == Some(id));
+    let overrides = personal::recreate_overrides((message, &new), stored, is_kept, owner);
+    let exdates = personal::keep_exdates((message, &mut new), stored, owner);
+    let is_excluded =
+        |item: &MeetingItem<'_>| item.recurrence_id.is_some_and(|id| exdates.contains(&id));
+    later.retain(|item| !is_excluded(item));
+    for item in &message.items {
+        let before = stored.counterpart(item.recurrence_id);
+        let is_replaced = later.iter().any(|later| later.recurrence_id == item.recurrence_id);
+        if let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_replaced) {
+            personal::keep_settings(part, item, before, owner);
         }
     }
+    let replaced: Vec<usize> = (message.items.iter())
+        .filter(|item| {
+            is_excluded(item) || later.iter().any(|later| later.recurrence_id == item.recurrence_id)
+        })
+        .map(|item| item.index)
+        .collect();
+    let mut at = 0;
+    new.tree.items.retain(|_| {
+        at += 1;
+        !replaced.contains(&(at - 1))
+    });
+    let later =
+        later.into_iter().map(|item| IcalItem::Component(Box::new(item.part.to_editable())));
+    new.tree.items.extend(later);
+    let overrides = overrides.into_iter().map(|part| IcalItem::Component(Box::new(part)));
+    new.tree.items.extend(overrides);
+    state::set_attendee_exdates(&mut new, Some(series.part), &exdates, owner.zones);
+    personal::keep_private(&mut new, stored);
+    finalise(new, message, Some(stored), owner)
+}
+
+/// Applies a message that has only individual instances, and keeps the rest of the stored object.
+/// `is_known` tells whether an instance repeats its stored version.
+fn update_instances<'c>(
+    message: &Meeting<'_>,
+    mut new: Calendar<'c>,
+    stored: &Meeting<'c>,
+    is_known: impl Fn(&MeetingItem<'_>, &MeetingItem<'_>) -> bool,
+    owner: CalendarOwner<'_>,
+) -> Result<Vec<u8>, IgnoreReason> {
+    let series = stored.master();
+    let mut changed = stored.calendar.editable();
+    let mut is_older = true;
+    for item in &message.items {
+        let known = item.recurrence_id.and_then(|id| stored.find_override(id));
+        let is_stale = match (known, series) {
+            (Some(known), _) if is_known(item, known) => true,
+            (Some(known), _) if !is_derived(known, series) => {
+                version_key(item) < version_key(known)
+            }
+            (_, Some(series)) => dtstamp(item.part) < dtstamp(series.part),
+            (_, None) => false,
+        };
+        let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_stale) else {
+            continue;
+        };
+        is_older = false;
+        personal::keep_settings(part, item, known.or(series), owner);
+        let part = IcalItem::Component(Box::new(part.clone()));
+        let count = changed.tree.items.len();
+        match known.and_then(|known| changed.tree.items.get_mut(known.index)) {
+            Some(slot) => *slot = part,
+            None if count >= MAX_COMPONENTS => return Err(IgnoreReason::TooManyOverrides),
+            None => changed.tree.items.push(part),
+        }
+    }
+    if is_older {
+        return Err(IgnoreReason::Outdated);
+    }
+    Ok(finalise(changed, message, Some(stored), owner))
 }
 
 /// Returns the data to store: without METHOD, and with all required time zones.

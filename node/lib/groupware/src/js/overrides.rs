@@ -150,35 +150,60 @@ impl CalendarEntry<'_> {
         if count > MAX_COMPONENTS || count * series.to_string().len() > 3 * MAX_SIZE {
             return in_property(NAME, Err("makes it too large"));
         }
-        let is_format_changed = self.time_format != after.time_format;
         if let Some(part) =
             component_at(&mut calendar.tree, self.base.0).filter(|_| self.has_master())
         {
-            let (excluded, added) = (self.listed_keys("EXDATE"), self.listed_keys("RDATE"));
-            let is_added = |key: &i64| {
-                added.contains(key)
-                    || !self.overrides_by_key.contains_key(key)
-                        && !after.series.generates_utc(after.key_to_utc(*key))
-            };
-            let keys = |is_included| {
-                dates
-                    .iter()
-                    .filter(move |(_, date)| date.1.is_some() == is_included)
-                    .map(|(key, _)| *key)
-            };
-            after.write_date_list(
-                part,
-                "EXDATE",
-                (&excluded, &keys(false).collect()),
-                is_format_changed,
-            );
-            after.write_date_list(
-                part,
-                "RDATE",
-                (&added, &keys(true).filter(is_added).collect()),
-                is_format_changed,
-            );
+            self.write_date_lists(part, &after, &dates);
         }
+        self.write_override_components(calendar, &after, dates, &series, now)
+    }
+
+    /// Writes EXDATE and RDATE to the master component. `after` is the entry with the updated
+    /// master component.
+    fn write_date_lists(
+        &self,
+        part: &mut IcalCst<'_>,
+        after: &CalendarEntry<'_>,
+        dates: &BTreeMap<i64, RequestedOverride<'_>>,
+    ) {
+        let is_format_changed = self.time_format != after.time_format;
+        let (excluded, added) = (self.listed_keys("EXDATE"), self.listed_keys("RDATE"));
+        let is_added = |key: &i64| {
+            added.contains(key)
+                || !self.overrides_by_key.contains_key(key)
+                    && !after.series.generates_utc(after.key_to_utc(*key))
+        };
+        let keys = |is_included| {
+            dates
+                .iter()
+                .filter(move |(_, date)| date.1.is_some() == is_included)
+                .map(|(key, _)| *key)
+        };
+        after.write_date_list(
+            part,
+            "EXDATE",
+            (&excluded, &keys(false).collect()),
+            is_format_changed,
+        );
+        after.write_date_list(
+            part,
+            "RDATE",
+            (&added, &keys(true).filter(is_added).collect()),
+            is_format_changed,
+        );
+    }
+
+    /// Creates, updates and removes the components of modified instances. Their patches apply to
+    /// the record `series`.
+    fn write_override_components(
+        &self,
+        calendar: &mut Calendar<'_>,
+        after: &CalendarEntry<'_>,
+        dates: BTreeMap<i64, RequestedOverride<'_>>,
+        series: &Value,
+        now: i64,
+    ) -> Result<(), PropertyError> {
+        let is_format_changed = self.time_format != after.time_format;
         let mut removed: BTreeSet<usize> =
             self.overrides_by_key.values().map(|(at, _)| *at).collect();
         removed.remove(&self.base.0);
