@@ -120,7 +120,7 @@ async fn scan_mbox(
     storage: &dyn RemoteStorage,
     file: &str,
 ) -> Result<Listing<mbox::MboxMessage>, SourceError> {
-    let Some(first) = mbox::first_message_offset(&walk::read_head(storage, file).await?) else {
+    let Some(first) = mbox::first_message_offset(&detect::read_head(storage, file).await?) else {
         return Ok(Vec::new().into());
     };
     let (mut scanner, mut is_last) = (mbox::MboxScanner::starting_at(first as u64), false);

@@ -17,6 +17,7 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use posthouse_remote_storage::StorageErrorKind;
 
 use self::{
     codec::{ImapCommand, ImapResponse, StatusKind},
@@ -281,5 +282,12 @@ pub fn fuzz(bytes: &[u8]) {
     }
     for folder in tree.folders().items {
         assert!(!folder.path.is_empty());
+    }
+}
+
+fn to_source_error(error: posthouse_remote_storage::StorageError) -> SourceError {
+    match error.kind {
+        StorageErrorKind::Unavailable => SourceError::Transient(error.to_string()),
+        _ => SourceError::Permanent(error.to_string()),
     }
 }

@@ -1,5 +1,6 @@
 //! Detects the type of directories and files whose names do not reveal it.
 
+use bytes::Bytes;
 use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind};
 
 use super::to_source_error;
@@ -51,4 +52,23 @@ pub(super) fn calendar_properties(head: &[u8]) -> (Option<String>, Option<String
     let name = value("X-WR-CALNAME")
         .map(|name| name.replace("\\,", ",").replace("\\;", ";").replace("\\\\", "\\"));
     (name, value("X-APPLE-CALENDAR-COLOR").and_then(colour))
+}
+
+pub(super) fn is_maildir(entries: &[StorageEntry]) -> bool {
+    let has = |name| has_folder(entries, name);
+    has("cur") || (has("new") && has("tmp"))
+}
+
+/// Returns whether a top-level directory with this name contains all the mail, and so is not a
+/// level of the folder hierarchy.
+pub(super) fn is_mail_root(name: &str) -> bool {
+    ["maildir", ".maildir", "mail", "local folders"].contains(&name.to_lowercase().as_str())
+}
+
+/// Reads the beginning of a file.
+pub(super) async fn read_head(
+    storage: &dyn RemoteStorage,
+    path: &str,
+) -> Result<Bytes, SourceError> {
+    storage.read_range(path, 0, 4096).await.map_err(to_source_error)
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind, display_path, join};
 
-use super::{kerio, names, to_source_error, walk};
+use super::{detect, kerio, names, to_source_error};
 use crate::{ImportProblem, Listing, SourceError};
 
 /// Directories in which servers keep their domains or users.
@@ -109,7 +109,7 @@ fn is_mailbox(entries: &[StorageEntry]) -> bool {
     let is_marker = |name: &str| {
         ["inbox", "inbox.mbox", kerio::MESSAGES_DIR].contains(&name.to_lowercase().as_str())
     };
-    walk::is_maildir(entries) || entries.iter().any(|entry| is_marker(&entry.name))
+    detect::is_maildir(entries) || entries.iter().any(|entry| is_marker(&entry.name))
 }
 
 struct OwnerSearch<'a> {
@@ -163,7 +163,7 @@ impl OwnerSearch<'_> {
         }
         // A user name such as `anna.berg` also looks like a domain.
         let is_users_own =
-            |name: &str| name.starts_with('.') || walk::is_mail_root(name) || name == "Takeout";
+            |name: &str| name.starts_with('.') || detect::is_mail_root(name) || name == "Takeout";
         for child in entries
             .iter()
             .filter(|child| child.kind == StorageEntryKind::Folder && !is_users_own(&child.name))
@@ -173,7 +173,7 @@ impl OwnerSearch<'_> {
             match inner {
                 Ok(inner)
                     if is_mailbox(&inner)
-                        || inner.iter().any(|one| walk::is_mail_root(&one.name)) =>
+                        || inner.iter().any(|one| detect::is_mail_root(&one.name)) =>
                 {
                     return Ok(true);
                 }
@@ -208,7 +208,7 @@ impl OwnerSearch<'_> {
                     }
                     // The file may be an mbox without an extension, as in `/var/mail`.
                     (StorageEntryKind::File, _) if self.wants(&name) => {
-                        match walk::read_head(self.storage, &inner).await {
+                        match detect::read_head(self.storage, &inner).await {
                             Ok(head) if super::mbox::first_message_offset(&head).is_some() => {
                                 self.add(&name, &domain, inner, entry)
                             }

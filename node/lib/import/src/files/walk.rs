@@ -4,11 +4,14 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind, display_path, join};
+use posthouse_remote_storage::{StorageEntry, StorageEntryKind, display_path, join};
 
 use super::{
-    FileSource, FolderLayout, MAX_INDEX_SIZE, detect, gmail_labels, kerio, maildir, mbox, names,
-    owners::UserRoot, pst, to_source_error,
+    FileSource, FolderLayout, MAX_INDEX_SIZE,
+    detect::{self, is_mail_root, is_maildir, read_head},
+    gmail_labels, kerio, maildir, mbox, names,
+    owners::UserRoot,
+    pst, to_source_error,
 };
 use crate::{FolderRole, ImportProblem, Listing, SourceError, SourceFolder};
 
@@ -19,25 +22,6 @@ const MAX_FOLDERS: usize = 50_000;
 const MAX_CALENDARS: usize = 200;
 /// The directory in which each `.vcf` file is a separate address book.
 pub const ADDRESS_BOOKS_DIR: &str = "Address books";
-
-pub(super) fn is_maildir(entries: &[StorageEntry]) -> bool {
-    let has = |name| detect::has_folder(entries, name);
-    has("cur") || (has("new") && has("tmp"))
-}
-
-/// Returns whether a top-level directory with this name contains all the mail, and so is not a
-/// level of the folder hierarchy.
-pub(super) fn is_mail_root(name: &str) -> bool {
-    ["maildir", ".maildir", "mail", "local folders"].contains(&name.to_lowercase().as_str())
-}
-
-/// Reads the beginning of a file.
-pub(super) async fn read_head(
-    storage: &dyn RemoteStorage,
-    path: &str,
-) -> Result<Bytes, SourceError> {
-    storage.read_range(path, 0, 4096).await.map_err(to_source_error)
-}
 
 fn child_path(path: &[String], name: &str) -> Vec<String> {
     [path, &[names::unescape(name)]].concat()

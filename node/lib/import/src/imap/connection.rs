@@ -4,7 +4,7 @@ use std::{collections::HashMap, time::Duration};
 
 use bytes::BytesMut;
 use posthouse_net::Stream;
-use posthouse_remote_storage::{StorageErrorKind, net};
+use posthouse_remote_storage::net;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{sleep, timeout},
@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use super::{
     ImapAccount, ImapSecurity, LoginMethod,
     codec::{Framer, ImapCommand, ImapResponse, StatusKind, StatusResponse, kerio_digest},
-    oauth,
+    oauth, to_source_error,
 };
 use crate::SourceError;
 
@@ -34,13 +34,6 @@ pub(super) struct ImapConnection {
     open: HashMap<String, Option<StatusResponse>>,
     capabilities: Vec<String>,
     pub greeting: String,
-}
-
-pub(super) fn to_source_error(error: posthouse_remote_storage::StorageError) -> SourceError {
-    match error.kind {
-        StorageErrorKind::Unavailable => SourceError::Transient(error.to_string()),
-        _ => SourceError::Permanent(error.to_string()),
-    }
 }
 
 fn connection_lost(reason: impl std::fmt::Display) -> SourceError {

@@ -7,7 +7,7 @@ use posthouse_remote_storage::http::{HttpClient, Request, header};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::connection::to_source_error;
+use super::to_source_error;
 use crate::SourceError;
 
 #[derive(Default, Deserialize)]
