@@ -27,6 +27,17 @@ fn name_and_addresses(item: &Element) -> (String, Vec<String>) {
     )
 }
 
+fn alias(item: &Element) -> ImportedList {
+    let target =
+        qualify(&value(item, &["Rhs", "Target", "MailAddress"]), &value(item, &["Domain"]));
+    ImportedList {
+        name: name_and_addresses(item).0,
+        description: value(item, &["Description"]),
+        members: vec![target],
+        ..ImportedList::default()
+    }
+}
+
 pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
     let root = xml::parse(text)?;
     let items = |name: &'static str| {
@@ -42,12 +53,11 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
         for known in [name.clone(), qualify(&value(item, &["Guid"]), &domain)] {
             groups.insert(known, accounts.lists.len());
         }
-        let (display_name, description) = (value(item, &["Name"]), value(item, &["Description"]));
         accounts.lists.push(ImportedList {
             is_group: true,
             name,
-            display_name,
-            description,
+            display_name: value(item, &["Name"]),
+            description: value(item, &["Description"]),
             addresses,
             members: Vec::new(),
         });
@@ -76,17 +86,7 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
             ..ImportedUser::default()
         });
     }
-    for item in items("Alias") {
-        let target =
-            qualify(&value(item, &["Rhs", "Target", "MailAddress"]), &value(item, &["Domain"]));
-        let description = value(item, &["Description"]);
-        accounts.lists.push(ImportedList {
-            name: name_and_addresses(item).0,
-            description,
-            members: vec![target],
-            ..ImportedList::default()
-        });
-    }
+    accounts.lists.extend(items("Alias").map(alias));
     if accounts.users.is_empty() && accounts.lists.is_empty() {
         return Err("this is XML, but not the users.cfg of Kerio Connect: it has no users, groups or aliases".into());
     }

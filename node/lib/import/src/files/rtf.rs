@@ -104,76 +104,109 @@ impl Output {
     }
 }
 
+/// The state that determines how the next token of a document is interpreted.
+struct RtfReader {
+    output: Output,
+    group: GroupState,
+    /// The encoding of each font that declares a character set.
+    fonts: HashMap<i32, &'static Encoding>,
+    default_font: Option<i32>,
+    default_encoding: &'static Encoding,
+    is_html: bool,
+    /// The number of fallback characters that remain to be skipped after a `\u`.
+    fallback: i32,
+}
+
+impl RtfReader {
+    fn is_visible(&self) -> bool {
+        !(self.group.is_ignored || self.group.is_hidden || (self.is_html && self.group.is_rtf_only))
+    }
+
+    fn push_byte(&mut self, byte: u8) {
+        if self.is_visible() {
+            let font = self.group.font.or(self.default_font);
+            let encoding = font.and_then(|font| self.fonts.get(&font));
+            self.output.push_byte(byte, encoding.copied().unwrap_or(self.default_encoding));
+        }
+    }
+
+    /// Applies a control word or control symbol. `rest` is the input that follows it.
+    fn apply_control(&mut self, name: &[u8], parameter: Option<i32>, rest: &[u8]) {
+        let is_visible = self.is_visible();
+        match (name, parameter) {
+            (b"fromhtml", Some(1)) => self.is_html = true,
+            (b"ansicpg", Some(number)) => {
+                self.default_encoding = code_page(number).unwrap_or(WINDOWS_1252);
+            }
+            (b"deff", _) => self.default_font = parameter,
+            (b"f", _) => self.group.font = parameter,
+            (b"fcharset", Some(charset)) => {
+                self.fonts.extend(self.group.font.zip(font_encoding(charset)));
+            }
+            (b"plain", _) => (self.group.font, self.group.is_hidden) = (None, false),
+            (b"v" | b"deleted", _) => self.group.is_hidden = parameter != Some(0),
+            (b"htmlrtf", _) => self.group.is_rtf_only = parameter != Some(0),
+            (b"uc", Some(length)) => self.group.fallback_length = length,
+            (b"u", Some(number)) => {
+                self.fallback = self.group.fallback_length;
+                if is_visible {
+                    // Code units above 32767 are written as negative numbers.
+                    let [.., high, low] = number.to_be_bytes();
+                    self.output.push_unit(u16::from_be_bytes([high, low]));
+                }
+            }
+            // Encapsulated markup always uses the document's code page, whatever the current font is.
+            (b"*", _) if self.is_html && rest.starts_with(br"\htmltag") => {
+                (self.group.is_rtf_only, self.group.font) = (false, Some(-1));
+            }
+            (
+                b"*" | b"fonttbl" | b"colortbl" | b"stylesheet" | b"info" | b"pict" | b"fldinst"
+                | b"header" | b"footer" | b"nonesttables",
+                _,
+            ) => self.group.is_ignored = true,
+            _ => {
+                if let Some(unit) = special_character(name).filter(|_| is_visible) {
+                    self.output.push_unit(unit);
+                }
+            }
+        }
+    }
+}
+
 /// Returns the body of an RTF document. Malformed input yields whatever text can be read from it.
 pub(super) fn extract_body(mut input: &[u8]) -> Body {
-    let mut output = Output { units: Vec::new(), bytes: Vec::new(), encoding: WINDOWS_1252 };
-    let mut group = GroupState { fallback_length: 1, ..GroupState::default() };
+    let mut reader = RtfReader {
+        output: Output { units: Vec::new(), bytes: Vec::new(), encoding: WINDOWS_1252 },
+        group: GroupState { fallback_length: 1, ..GroupState::default() },
+        fonts: HashMap::new(),
+        default_font: None,
+        default_encoding: WINDOWS_1252,
+        is_html: false,
+        fallback: 0,
+    };
     let (mut parents, mut depth) = (Vec::new(), 0_usize);
-    let (mut fonts, mut default_font) = (HashMap::new(), None);
-    let (mut default_encoding, mut is_html, mut fallback) = (WINDOWS_1252, false, 0);
     while let Some(token) = next_token(&mut input) {
-        let is_visible = !(group.is_ignored || group.is_hidden || (is_html && group.is_rtf_only));
         match token {
             Token::GroupStart => {
                 if depth < MAX_DEPTH {
-                    parents.push(group);
+                    parents.push(reader.group);
                 }
-                (depth, fallback) = (depth + 1, 0);
+                (depth, reader.fallback) = (depth + 1, 0);
             }
             Token::GroupEnd if depth <= 1 => break,
             Token::GroupEnd => {
-                (depth, fallback) = (depth - 1, 0);
+                (depth, reader.fallback) = (depth - 1, 0);
                 if depth < MAX_DEPTH {
-                    group = parents.pop().unwrap_or(group);
+                    reader.group = parents.pop().unwrap_or(reader.group);
                 }
             }
-            _ if fallback > 0 => fallback -= 1,
-            Token::Byte(byte) if is_visible => {
-                let encoding = group.font.or(default_font).and_then(|font| fonts.get(&font));
-                output.push_byte(byte, encoding.copied().unwrap_or(default_encoding));
-            }
-            Token::Byte(_) => {}
-            Token::Control(name, parameter) => match (name, parameter) {
-                (b"fromhtml", Some(1)) => is_html = true,
-                (b"ansicpg", Some(number)) => {
-                    default_encoding = code_page(number).unwrap_or(WINDOWS_1252);
-                }
-                (b"deff", _) => default_font = parameter,
-                (b"f", _) => group.font = parameter,
-                (b"fcharset", Some(charset)) => {
-                    fonts.extend(group.font.zip(font_encoding(charset)));
-                }
-                (b"plain", _) => (group.font, group.is_hidden) = (None, false),
-                (b"v" | b"deleted", _) => group.is_hidden = parameter != Some(0),
-                (b"htmlrtf", _) => group.is_rtf_only = parameter != Some(0),
-                (b"uc", Some(length)) => group.fallback_length = length,
-                (b"u", Some(number)) => {
-                    fallback = group.fallback_length;
-                    if is_visible {
-                        // Code units above 32767 are written as negative numbers.
-                        let [.., high, low] = number.to_be_bytes();
-                        output.push_unit(u16::from_be_bytes([high, low]));
-                    }
-                }
-                // Encapsulated markup always uses the document's code page, whatever the current font is.
-                (b"*", _) if is_html && input.starts_with(br"\htmltag") => {
-                    (group.is_rtf_only, group.font) = (false, Some(-1));
-                }
-                (
-                    b"*" | b"fonttbl" | b"colortbl" | b"stylesheet" | b"info" | b"pict"
-                    | b"fldinst" | b"header" | b"footer" | b"nonesttables",
-                    _,
-                ) => group.is_ignored = true,
-                _ => {
-                    if let Some(unit) = special_character(name).filter(|_| is_visible) {
-                        output.push_unit(unit);
-                    }
-                }
-            },
+            _ if reader.fallback > 0 => reader.fallback -= 1,
+            Token::Byte(byte) => reader.push_byte(byte),
+            Token::Control(name, parameter) => reader.apply_control(name, parameter, input),
         }
     }
-    output.flush();
-    Body { text: String::from_utf16_lossy(&output.units), is_html }
+    reader.output.flush();
+    Body { text: String::from_utf16_lossy(&reader.output.units), is_html: reader.is_html }
 }
 
 /// Returns the UTF-16 code unit that a control word or control symbol stands for.

@@ -142,50 +142,7 @@ impl FolderWalker<'_> {
             } else {
                 self.visit_files(&at, &entries, is_apple).await?;
             }
-            // Next to an inbox, `Mail` is an ordinary folder.
-            let has_inbox =
-                is_maildir || entries.iter().any(|entry| entry.name.eq_ignore_ascii_case("inbox"));
-            for entry in entries.iter().filter(|entry| entry.kind == StorageEntryKind::Folder) {
-                let (name, (stem, extension)) =
-                    (entry.name.as_str(), names::extension(&entry.name));
-                let is_top = at.is_top && !has_inbox;
-                let (file, storage) = (join(&at.file, name), self.files.storage.clone());
-                let path = match name {
-                    "cur" | "new" | "tmp" if is_maildir => continue,
-                    "courierimapkeywords" | "courierimaphieracl" => continue,
-                    "__MACOSX" | "__keriomapi__STORE" => continue,
-                    kerio::MESSAGES_DIR if is_kerio => continue,
-                    // The directory is internal to Kerio, unless it is a user's folder with such a
-                    // name.
-                    _ if is_kerio && name.starts_with('#') => {
-                        if !detect::has_any_subfolder(&*storage, &file, &[kerio::MESSAGES_DIR])
-                            .await?
-                        {
-                            continue;
-                        }
-                        child_path(&at.path, name)
-                    }
-                    _ if is_top && (is_mail_root(name) || name == "Takeout") => Vec::new(),
-                    _ if name.starts_with('.') => {
-                        if !is_maildir
-                            && !detect::has_any_subfolder(&*storage, &file, &["cur", "new"]).await?
-                        {
-                            continue;
-                        }
-                        [at.path.clone(), maildir::decode_levels(name)].concat()
-                    }
-                    _ if matches!(extension.as_str(), "sbd" | "mbox") => child_path(&at.path, stem),
-                    _ => child_path(&at.path, name),
-                };
-                let inner = WalkPosition {
-                    file: file.clone(),
-                    path,
-                    is_top: is_top && name == "Takeout",
-                    depth: at.depth + 1,
-                };
-                let result = self.visit_directory(inner).await;
-                self.report_error(&file, result)?;
-            }
+            self.visit_subdirectories(&at, &entries, is_maildir, is_kerio).await?;
             for entry in entries.iter().filter(|entry| {
                 entry.kind == StorageEntryKind::Other && !entry.name.starts_with('.')
             }) {
@@ -198,6 +155,59 @@ impl FolderWalker<'_> {
             }
             Ok(())
         })
+    }
+
+    /// Visits the subdirectories that are folders, and skips those that belong to the storage
+    /// format.
+    async fn visit_subdirectories(
+        &mut self,
+        at: &WalkPosition,
+        entries: &[StorageEntry],
+        is_maildir: bool,
+        is_kerio: bool,
+    ) -> Result<(), SourceError> {
+        // Next to an inbox, `Mail` is an ordinary folder.
+        let has_inbox =
+            is_maildir || entries.iter().any(|entry| entry.name.eq_ignore_ascii_case("inbox"));
+        for entry in entries.iter().filter(|entry| entry.kind == StorageEntryKind::Folder) {
+            let (name, (stem, extension)) = (entry.name.as_str(), names::extension(&entry.name));
+            let is_top = at.is_top && !has_inbox;
+            let (file, storage) = (join(&at.file, name), self.files.storage.clone());
+            let path = match name {
+                "cur" | "new" | "tmp" if is_maildir => continue,
+                "courierimapkeywords" | "courierimaphieracl" => continue,
+                "__MACOSX" | "__keriomapi__STORE" => continue,
+                kerio::MESSAGES_DIR if is_kerio => continue,
+                // The directory is internal to Kerio, unless it is a user's folder with such a
+                // name.
+                _ if is_kerio && name.starts_with('#') => {
+                    if !detect::has_any_subfolder(&*storage, &file, &[kerio::MESSAGES_DIR]).await? {
+                        continue;
+                    }
+                    child_path(&at.path, name)
+                }
+                _ if is_top && (is_mail_root(name) || name == "Takeout") => Vec::new(),
+                _ if name.starts_with('.') => {
+                    if !is_maildir
+                        && !detect::has_any_subfolder(&*storage, &file, &["cur", "new"]).await?
+                    {
+                        continue;
+                    }
+                    [at.path.clone(), maildir::decode_levels(name)].concat()
+                }
+                _ if matches!(extension.as_str(), "sbd" | "mbox") => child_path(&at.path, stem),
+                _ => child_path(&at.path, name),
+            };
+            let inner = WalkPosition {
+                file: file.clone(),
+                path,
+                is_top: is_top && name == "Takeout",
+                depth: at.depth + 1,
+            };
+            let result = self.visit_directory(inner).await;
+            self.report_error(&file, result)?;
+        }
+        Ok(())
     }
 
     async fn visit_files(
