@@ -5,17 +5,30 @@ mod strict;
 pub(crate) mod token;
 mod write;
 
+use serde::{Deserialize, Serialize};
+
 pub use phrase::encode;
 pub(crate) use phrase::format_phrase;
 pub use strict::{address_list, mailbox_list};
 pub use write::write;
 
-use crate::MailAddress;
 use token::{Token, Tokens, unquote};
 
 /// Maximum number of comma-separated phrases without an address that are joined to the following
 /// display name, as in `Berg, Anna <anna@example.net>`.
 const MAX_BARE_PHRASES: usize = 2;
+
+/// An address, or the start or end of a group (RFC 9051 §7.5.2: host is NIL).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailAddress {
+    /// The display name.
+    pub name: Option<String>,
+    /// The local part. It is the group name at the start of a group, and `None` at the end of a
+    /// group.
+    pub mailbox: Option<String>,
+    /// The domain. It is `None` at the start and end of a group.
+    pub host: Option<String>,
+}
 
 /// Parses up to `limit` addresses from an unfolded field value. Encoded words are not decoded,
 /// because IMAP's ENVELOPE returns them unchanged. Parsing never fails: text that is not an address

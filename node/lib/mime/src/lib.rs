@@ -17,6 +17,7 @@ mod date;
 mod domain;
 mod encoded;
 pub mod fields;
+mod header;
 pub mod html;
 mod media;
 mod object;
@@ -27,13 +28,15 @@ pub mod utc;
 pub mod utf7;
 
 pub use address::{
-    address_list, encode as encode_words, mailbox_list, parse_addresses, write as write_addresses,
+    MailAddress, address_list, encode as encode_words, mailbox_list, parse_addresses,
+    write as write_addresses,
 };
 pub use calendar::{calendar_part, is_winmail_meeting, may_have_calendar, may_have_winmail};
 pub use date::{Date, format_date};
 pub use domain::is_same_organisation;
 pub use encoded::{decode_quoted_printable, decode_words};
-pub use fields::{Field, Fields, Header};
+pub use fields::{Field, Fields};
+pub use header::Header;
 pub use object::{ObjectKind, ObjectMetadata};
-pub use structure::{BodyPart, MailAddress, MailEnvelope, MessageStructure, base64};
+pub use structure::{BodyPart, MailEnvelope, MessageStructure, base64};
 pub use tolerances::{TOLERANCES, Tolerance};

@@ -7,7 +7,7 @@ mod parser;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{decode_words, params};
+use crate::{address::MailAddress, decode_words, params};
 pub use decode::base64;
 
 /// The data for IMAP's ENVELOPE and BODYSTRUCTURE, with the position of each part in the message.
@@ -36,18 +36,6 @@ pub struct MailEnvelope {
     pub bcc: Vec<MailAddress>,
     pub in_reply_to: Option<String>,
     pub message_id: Option<String>,
-}
-
-/// An address, or the start or end of a group (RFC 9051 §7.5.2: host is NIL).
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MailAddress {
-    /// The display name.
-    pub name: Option<String>,
-    /// The local part. It is the group name at the start of a group, and `None` at the end of a
-    /// group.
-    pub mailbox: Option<String>,
-    /// The domain. It is `None` at the start and end of a group.
-    pub host: Option<String>,
 }
 
 /// A MIME body part.
