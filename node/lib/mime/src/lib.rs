@@ -10,19 +10,21 @@
 #![forbid(unsafe_code)]
 
 mod address;
+mod body_structure;
 mod calendar;
 mod charset;
 pub mod compose;
 mod date;
-mod domain;
-mod encoded;
+mod encoded_word;
 pub mod fields;
 mod header;
 pub mod html;
-mod media;
-mod object;
+mod media_type;
+mod object_metadata;
+mod organisational_domain;
 mod params;
-mod structure;
+mod quoted_printable;
+mod tnef;
 mod tolerances;
 pub mod utc;
 pub mod utf7;
@@ -31,12 +33,14 @@ pub use address::{
     MailAddress, address_list, encode as encode_words, mailbox_list, parse_addresses,
     write as write_addresses,
 };
-pub use calendar::{calendar_part, is_winmail_meeting, may_have_calendar, may_have_winmail};
+pub use body_structure::{BodyPart, MailEnvelope, MessageStructure, base64};
+pub use calendar::{calendar_part, may_have_calendar};
 pub use date::{Date, format_date};
-pub use domain::is_same_organisation;
-pub use encoded::{decode_quoted_printable, decode_words};
+pub use encoded_word::decode_words;
 pub use fields::{Field, Fields};
 pub use header::Header;
-pub use object::{ObjectKind, ObjectMetadata};
-pub use structure::{BodyPart, MailEnvelope, MessageStructure, base64};
+pub use object_metadata::{ObjectKind, ObjectMetadata};
+pub use organisational_domain::is_same_organisation;
+pub use quoted_printable::decode_quoted_printable;
+pub use tnef::{is_winmail_meeting, may_have_winmail};
 pub use tolerances::{TOLERANCES, Tolerance};

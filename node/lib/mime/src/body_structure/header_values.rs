@@ -6,7 +6,7 @@ use crate::{
     BodyPart, Date, MailAddress, MailEnvelope, MessageStructure,
     charset::HeaderDecoder,
     fields::{Field, Fields, unfold},
-    media, params, parse_addresses,
+    media_type, params, parse_addresses,
 };
 
 /// Maximum number of bytes of header text that are kept per message. Further text is dropped.
@@ -66,7 +66,7 @@ impl<'a> HeaderValues<'a> {
             // The type is a single unrecognised word, so the part is treated as text unless it has
             // a file name.
             let is_file = part.file_name().is_some();
-            (part.kind, part.subtype) = media::default_type(is_file);
+            (part.kind, part.subtype) = media_type::default_type(is_file);
         }
         self.is_complete
     }
@@ -77,7 +77,7 @@ impl<'a> HeaderValues<'a> {
         let (media, params) = self.params(field);
         let has_parts =
             |kind: &str, list| kind == "multipart" && params::find(list, "boundary").is_some();
-        let Some((kind, subtype)) = media::media_type(&media, &params) else { return };
+        let Some((kind, subtype)) = media_type::media_type(&media, &params) else { return };
         if *is_typed && (has_parts(&part.kind, &part.params) || !has_parts(&kind, &params)) {
             return;
         }
@@ -95,7 +95,7 @@ impl<'a> HeaderValues<'a> {
             }
             "content-transfer-encoding" => {
                 self.is_complete &= field.value.len() <= MAX_VALUE;
-                part.encoding = media::transfer_encoding(&self.value(field));
+                part.encoding = media_type::transfer_encoding(&self.value(field));
             }
             "content-id" => part.id = self.text(field),
             "content-description" => part.description = self.text(field),

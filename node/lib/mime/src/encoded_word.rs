@@ -3,6 +3,8 @@
 
 use mail_parser::decoders::{base64::base64_decode, charsets::map::charset_decoder};
 
+use crate::quoted_printable::decode_quoted_printable;
+
 #[derive(Clone, Copy)]
 struct EncodedWord<'a> {
     charset: &'a str,
@@ -105,29 +107,6 @@ fn finish(run: &mut Option<WordRun<'_>>, text: &mut String) {
 
 fn is_utf8(charset: &str) -> bool {
     ["utf-8", "utf8"].iter().any(|name| charset.eq_ignore_ascii_case(name))
-}
-
-/// Decodes quoted-printable (RFC 2045 §6.7). An equals sign that starts no valid escape is kept.
-pub fn decode_quoted_printable(encoded: &[u8]) -> Vec<u8> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
-    let mut decoded = Vec::with_capacity(encoded.len());
-    let mut rest = encoded;
-    while let Some((&byte, after)) = rest.split_first() {
-        rest = after;
-        if byte != b'=' {
-            decoded.push(byte);
-            continue;
-        }
-        match after {
-            [b'\r', b'\n', after @ ..] | [b'\n', after @ ..] => rest = after,
-            [high, low, after @ ..] if digit(*high).is_some() && digit(*low).is_some() => {
-                decoded.push(digit(*high).unwrap_or(0) << 4 | digit(*low).unwrap_or(0));
-                rest = after;
-            }
-            _ => decoded.push(byte),
-        }
-    }
-    decoded
 }
 
 #[cfg(test)]
