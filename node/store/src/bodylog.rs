@@ -7,7 +7,7 @@
 //! missing on this node only.
 
 pub(crate) mod fuzz;
-mod gc;
+mod garbage_collection;
 mod record;
 mod scan;
 #[cfg(test)]

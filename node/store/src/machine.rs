@@ -2,8 +2,7 @@
 //! responses.
 
 mod archive;
-mod bodies;
-mod deliveries;
+mod delivery_dedup;
 mod emails;
 mod folders;
 pub(crate) mod fuzz;
@@ -14,9 +13,11 @@ mod objects;
 mod quota;
 mod recoverable_items;
 mod response_cache;
+mod single_instance;
 mod spool;
 mod submissions;
 mod sweep;
+mod tombstones;
 mod transfer;
 
 pub(crate) use emails::has_expired_uploads;

@@ -10,7 +10,7 @@ use crate::{
     BodyHash, Call, EmailChange, Message, MessageStructure, MoveChunk, MoveStep, ObjectChange,
     Refusal, Request,
     command::{Command, NewBody},
-    read, structures,
+    read, stored_structure,
 };
 
 /// The maximum total size of the bodies that are embedded in one command.
@@ -136,7 +136,7 @@ fn check_limits(messages: &[Message]) -> Result<(), Refusal> {
 
 fn describe(bytes: &[u8]) -> Result<NewBody, PrepareError> {
     let structure = MessageStructure::parse(bytes);
-    let encoded = structures::encode(&structure)
+    let encoded = stored_structure::encode(&structure)
         .map_err(|error| PrepareError::Encoding(error.to_string()))?;
     Ok(NewBody {
         hash: BodyHash(*blake3::hash(bytes).as_bytes()),

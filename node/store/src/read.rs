@@ -2,6 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod audit_log;
+mod base_subject;
 mod candidates;
 pub(crate) mod emails;
 mod envelope_search;
@@ -15,9 +16,8 @@ pub(crate) mod recoverable_items;
 mod references;
 mod search;
 mod sort;
-mod subject;
 pub(crate) mod text;
-mod thread;
+mod threading;
 mod uid_cache;
 
 use bytes::Bytes;

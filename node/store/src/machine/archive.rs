@@ -4,7 +4,7 @@
 use posthouse_cluster::Timestamp;
 use rusqlite::params;
 
-use super::{ApplyContext, OperationError, OperationResult, deliveries::DeliveryTarget};
+use super::{ApplyContext, OperationError, OperationResult, delivery_dedup::DeliveryTarget};
 use crate::{
     ArchiveCapture, ArchiveChange, ArchiveEnvelope, ArchiveRecord, BodyHash, ChainGap, FolderUse,
     MailboxId, ModSeq, Month, RecordContent, Refusal, Request, Response, Uid, UidSet, UndoStatus,

@@ -7,7 +7,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 use posthouse_cluster::{GroupId, Timestamp};
 
 use super::{
-    ApplyContext, OperationError, OperationResult, deliveries::DeliveryTarget,
+    ApplyContext, OperationError, OperationResult, delivery_dedup::DeliveryTarget,
     items::check_uid_space, single_body,
 };
 use crate::{

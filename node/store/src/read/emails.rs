@@ -23,7 +23,7 @@ use crate::{
         MailboxRow, body_hash, cached,
         email::{EmailRow, TrackedFolderRow},
     },
-    structures,
+    stored_structure,
 };
 
 /// A mailbox as one user sees it.
@@ -170,7 +170,7 @@ impl<'a> MailboxView<'a> {
                 body: body_hash(self.db, row.item.body)?,
                 preview: row.summary(self.db)?.preview,
                 has_attachment: row.has_attachment,
-                structure: structures::is_current(&stored)
+                structure: stored_structure::is_current(&stored)
                     .then(|| postcard::from_bytes(&stored).ok())
                     .flatten(),
             });

@@ -5,9 +5,9 @@ use std::cmp::Ordering;
 use rusqlite::{Connection, params};
 
 use super::{
+    base_subject,
     header_cache::{CachedField, LockedHeaders},
-    subject,
-    thread::{ThreadInput, threads},
+    threading::{ThreadInput, threads},
 };
 use crate::{
     SortBy, SortKey, ThreadAlgorithm, Uid, UidSet,
@@ -89,7 +89,7 @@ fn text(headers: &mut LockedHeaders<'_>, by: SortBy, uid: Uid) -> Vec<u8> {
 /// Returns the base subject of a cached subject, which is valid UTF-8 except where it was
 /// truncated.
 fn base_subject(subject: &[u8]) -> (&str, bool) {
-    subject::base(match std::str::from_utf8(subject) {
+    base_subject::base(match std::str::from_utf8(subject) {
         Ok(text) => text,
         Err(error) => std::str::from_utf8(subject.get(..error.valid_up_to()).unwrap_or_default())
             .unwrap_or_default(),

@@ -18,7 +18,7 @@ use crate::{
     error::OperationError,
     read::{self, LruCache},
     stored_body::{StoredBody, load_body},
-    structures,
+    stored_structure,
 };
 
 /// The memory for reparsed structures.
@@ -53,7 +53,7 @@ impl Store {
             };
         let is_outdated = |at: &usize| {
             let structure = items.get(*at).and_then(|item| item.structure.as_ref());
-            structure.is_none_or(|bytes| !structures::is_current(bytes))
+            structure.is_none_or(|bytes| !stored_structure::is_current(bytes))
         };
         let outdated: Vec<usize> = (0..items.len()).filter(is_outdated).collect();
         let started = clock.monotonic();
@@ -128,5 +128,5 @@ impl Store {
 /// function blocks.
 fn structure(bodies: &BodyLog, stored: StoredBody) -> Option<Bytes> {
     let message = load_body(bodies, stored).ok()?;
-    structures::encode(&MessageStructure::parse(&message)).ok().map(Bytes::from)
+    stored_structure::encode(&MessageStructure::parse(&message)).ok().map(Bytes::from)
 }

@@ -4,13 +4,14 @@ use bytes::Bytes;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    super::{deliveries, response_cache::shortened, row},
+    super::{response_cache::shortened, row},
     digest, open_departures, target,
 };
 use crate::{
     BodyHash, ExportRequest, ExportResponse, FolderId, MailboxId, MailboxState, MoveStep,
     MovedItem, RequestId, Response, SyncPosition,
     error::OperationError,
+    machine::delivery_dedup,
     read::{self, emails::export},
     rows::{
         FolderRow, ItemRow, cached,
@@ -41,7 +42,7 @@ pub(crate) fn export(db: &Connection, request: ExportRequest) -> Result<Response
         ExportRequest::MissingBodies { bodies } => unknown(db, bodies)?,
         ExportRequest::Responses { mailbox, after } => responses(db, mailbox, after)?,
         ExportRequest::Deliveries { mailbox, after } => ExportResponse::Deliveries(
-            deliveries::list_for_mailbox(db, mailbox, after, MoveStep::DELIVERIES_CHUNK_SIZE)?,
+            delivery_dedup::list_for_mailbox(db, mailbox, after, MoveStep::DELIVERIES_CHUNK_SIZE)?,
         ),
         ExportRequest::Digests { mailbox, folders } => {
             return digest::digests(db, mailbox, &folders);

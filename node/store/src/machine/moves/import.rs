@@ -6,10 +6,7 @@ use bytes::Bytes;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
-    super::{
-        ApplyContext, OperationError, OperationResult, deliveries::DeliveryTarget, objects,
-        response_cache, row,
-    },
+    super::{ApplyContext, OperationError, OperationResult, objects, response_cache, row},
     target::ArrivalRow,
 };
 use crate::{
@@ -17,6 +14,7 @@ use crate::{
     MoveId, MovedItem, Refusal, RequestId, Response, SyncPosition, Uid, UidSet,
     command::NewBody,
     flags, folder_names,
+    machine::delivery_dedup::DeliveryTarget,
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached, object, purpose_number, signed},
 };
 

@@ -11,8 +11,8 @@ use crate::{
     error::OperationError,
     flags,
     read::{
+        base_subject,
         header_cache::{CachedField, EnvelopeRef},
-        subject,
     },
     rows::email::EmailRow,
 };
@@ -229,7 +229,7 @@ impl<'a> QueryEvaluator<'a> {
     ) -> Result<(), OperationError> {
         let (text, _) = EnvelopeRef::decode(&self.view.structure(email.item.body)?).text(which);
         let text = String::from_utf8_lossy(&text);
-        let text = if which == CachedField::Subject { subject::base(&text).0 } else { &text };
+        let text = if which == CachedField::Subject { base_subject::base(&text).0 } else { &text };
         // Case-folded text never contains a zero byte, so zero can terminate it.
         key.extend(text.bytes().take(SORT_KEY_TEXT_BYTES).chain([0]));
         Ok(())

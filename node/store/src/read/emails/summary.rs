@@ -8,9 +8,9 @@ use posthouse_mime::decode_words;
 use crate::{
     BodyPart, Email, EmailSummary, MessageStructure,
     read::{
+        base_subject,
         fold::fold,
         references::{self, HASH_LEN},
-        subject,
         text::part_text,
     },
 };
@@ -105,7 +105,7 @@ fn threading_keys(message: &[u8], structure: &MessageStructure) -> Vec<i64> {
 fn base_subject(mut subject: &str) -> &str {
     // The loop is bounded, because each iteration may scan the whole subject.
     for _ in 0..16 {
-        subject = subject::base(subject).0;
+        subject = base_subject::base(subject).0;
         match subject.split_once(':') {
             Some((prefix, rest)) if REPLY_PREFIXES.contains(&prefix.trim_end()) => subject = rest,
             _ => break,

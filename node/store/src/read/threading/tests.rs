@@ -1,5 +1,5 @@
 use super::*;
-use crate::read::{fold::fold, references, subject};
+use crate::read::{base_subject, fold::fold, references};
 
 /// The Message-ID, references and subject of a message. Its position in the list determines its UID
 /// and date.
@@ -33,7 +33,7 @@ fn thread(inputs: &[TestMessage<'_>], how: ThreadAlgorithm) -> String {
         .iter()
         .enumerate()
         .map(|(at, (references, subject))| {
-            let (subject, is_reply) = subject::base(subject);
+            let (subject, is_reply) = base_subject::base(subject);
             let uid = at as Uid + 1;
             ThreadInput { uid, sent: i64::from(uid), subject, is_reply, references }
         })

@@ -1,4 +1,4 @@
-//! Reference counting for message bodies.
+//! Single-instance storage: each message body is stored once and has a reference count.
 
 use rusqlite::{OptionalExtension, params};
 
