@@ -26,10 +26,10 @@ use crate::{
     network::Network,
     raft::{
         Proposal, Raft, Types,
+        election_timing::{READ_LEASE, RaftTiming},
         machine::{ApplyProgress, MachineHandle, RaftMachine},
         snapshot::SnapshotTransfers,
         storage::RaftLog,
-        timing::{READ_LEASE, RaftTiming},
     },
     sim::injected_bug::{self, InjectedBug},
     watch,

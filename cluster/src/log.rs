@@ -7,8 +7,8 @@
 use bytes::Bytes;
 
 use crate::GroupId;
+pub(crate) use write_ahead_log::SegmentedLog;
 
-mod engine;
 pub(crate) mod fuzz;
 mod memory;
 mod record;
@@ -18,9 +18,8 @@ mod segment_tag;
 mod shared_state;
 #[cfg(test)]
 mod tests;
+mod write_ahead_log;
 mod writer;
-
-pub(crate) use engine::SegmentedLog;
 
 /// The tracing target of the log's messages.
 const LOG_TARGET: &str = "operation";

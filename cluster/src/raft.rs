@@ -7,9 +7,10 @@ use bytes::Bytes;
 use openraft::{RaftNetworkFactory, network::NetSnapshot};
 
 use crate::{NodeId, OpenError};
-use timing::RaftTiming;
+use election_timing::RaftTiming;
 
 pub(crate) mod codec;
+pub(crate) mod election_timing;
 pub(crate) mod fuzz;
 pub(crate) mod machine;
 pub(crate) mod runtime;
@@ -18,7 +19,6 @@ pub(crate) mod snapshot_dir;
 pub(crate) mod storage;
 #[cfg(test)]
 mod tests;
-pub(crate) mod timing;
 pub(crate) mod wire;
 
 /// The maximum number of proposals that wait for the Raft core.

@@ -16,7 +16,7 @@ use super::{Group, GroupInner};
 use crate::{
     NodeId,
     network::Network,
-    raft::{self, LogId, timing::RaftTiming},
+    raft::{self, LogId, election_timing::RaftTiming},
 };
 
 /// How often the round-trip time is checked.

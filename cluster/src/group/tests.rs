@@ -15,7 +15,7 @@ use crate::{
     common::{Ledger, ledger_path, with_request_id},
     log::LogOptions,
     network::{LinkError, Service},
-    raft::{LogId, Vote, timing::RaftTiming, wire::RaftRequest},
+    raft::{LogId, Vote, election_timing::RaftTiming, wire::RaftRequest},
 };
 
 mod local;

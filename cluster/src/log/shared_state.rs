@@ -19,6 +19,14 @@ use super::{
 };
 use crate::GroupId;
 
+/// An entry that the writer has stored, with its location.
+pub(super) struct WrittenEntry {
+    pub group: GroupId,
+    pub index: u64,
+    pub stamp: u64,
+    pub at: RecordLocation,
+}
+
 /// The state that callers and the writer share.
 pub(super) struct SharedLogState {
     pub groups: Mutex<HashMap<GroupId, GroupLog>>,
@@ -64,9 +72,9 @@ impl SharedLogState {
         *self.pinning.lock() = groups;
     }
 
-    pub(super) fn mark_written(&self, entries: &[(GroupId, u64, u64, RecordLocation)]) {
+    pub(super) fn mark_written(&self, entries: &[WrittenEntry]) {
         let mut groups = self.groups.lock();
-        for (group, index, stamp, at) in entries {
+        for WrittenEntry { group, index, stamp, at } in entries {
             if let Some(log) = groups.get_mut(group) {
                 log.mark_written(*index, *stamp, *at, self.cache_size);
             }

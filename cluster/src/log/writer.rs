@@ -14,7 +14,7 @@ use super::{
     record::{self, Record, RecordKind},
     recover::{DurableGroup, state_record},
     segment::{ActiveSegment, SegmentFiles, is_no_space},
-    shared_state::SharedLogState,
+    shared_state::{SharedLogState, WrittenEntry},
 };
 use crate::{
     GroupId, failpoint,
@@ -47,7 +47,7 @@ struct QueuedRecord {
 /// The records that go to disk in one write.
 struct WriteBatch {
     bytes: Vec<u8>,
-    entries: Vec<(GroupId, u64, u64, RecordLocation)>,
+    entries: Vec<WrittenEntry>,
     records: Vec<Record>,
     done: Vec<Completion>,
 }
@@ -203,7 +203,12 @@ impl LogWriter {
         if record.kind == RecordKind::Entry {
             let payload_len = record.payload.len();
             let at = RecordLocation { segment: self.current.tag.segment, offset, payload_len };
-            batch.entries.push((record.group, record.index, stamp, at));
+            batch.entries.push(WrittenEntry {
+                group: record.group,
+                index: record.index,
+                stamp,
+                at,
+            });
         }
         // The payload is already in `bytes`, and only an entry's index is needed later.
         let payload_len =

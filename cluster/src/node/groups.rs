@@ -20,9 +20,9 @@ use crate::{
     log::LogError,
     raft::{
         self,
+        election_timing::RaftTiming,
         machine::{MachineHandle, RaftMachine},
         snapshot::{SnapshotSource, SnapshotTransfers},
-        timing::RaftTiming,
     },
     watch,
 };

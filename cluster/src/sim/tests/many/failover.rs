@@ -1,6 +1,6 @@
 //! Tests how quickly a new leader is elected after the leader's process exits.
 
-use crate::{NodeId, raft::timing::TIMING_CLASSES, sim::CrashKind};
+use crate::{NodeId, raft::election_timing::TIMING_CLASSES, sim::CrashKind};
 
 use super::{SimCluster, ms};
 

@@ -1,4 +1,4 @@
-//! The caller-facing side of the segmented log.
+//! The caller-facing side of the segmented write-ahead log.
 
 use std::{
     io,
