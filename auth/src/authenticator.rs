@@ -20,6 +20,7 @@ use crate::{
     AuthError, AuthOptions, DeviceKind, Exchange, FailureRecord, Identity, LoginOrigin, MECHANISMS,
     Mechanism, MechanismSpec, NetlogonForwarder, Service, SessionClient, SessionTimeouts,
     SessionWatch, TokenVerifier,
+    auth_state::{AuthState, AuthTuning, LoginFailure},
     directory_access::DirectoryAccess,
     error::escaped,
     policy::{lockout::LockoutSubject, session_monitor},
@@ -28,7 +29,6 @@ use crate::{
         password::{PasswordAttempt, check_with_code},
         scram,
     },
-    shared::{AuthState, AuthTuning, LoginFailure},
     verify::{ntlm, password::text::Password},
 };
 

@@ -20,8 +20,8 @@ use posthouse_directory::{
 use tokio::sync::broadcast;
 
 use crate::{
-    AuthOptions, Authenticator, LoginOrigin, Service, directory_access::DirectoryAccess,
-    shared::AuthTuning, verify::password::Argon2Cost,
+    AuthOptions, Authenticator, LoginOrigin, Service, auth_state::AuthTuning,
+    directory_access::DirectoryAccess, verify::password::Argon2Cost,
 };
 
 type Ephemerals = HashMap<(String, Vec<u8>), (Arc<Vec<u8>>, Timestamp)>;

@@ -8,7 +8,7 @@ const LAYERS: &[&str] = &["verify", "state", "policy"];
 /// The modules and types that combine the layers.
 const TOP_LAYER: &[&str] = &[
     "sasl",
-    "shared",
+    "auth_state",
     "authenticator",
     "credentials",
     "membership",

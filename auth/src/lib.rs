@@ -8,7 +8,9 @@
 // module states its reason.
 #![deny(unsafe_code)]
 
+mod auth_state;
 mod authenticator;
+mod blocking_pool;
 mod connection_limiter;
 mod context;
 mod credential;
@@ -30,15 +32,13 @@ mod identity;
 mod kdc_proxy;
 #[cfg(test)]
 mod layering;
-mod machine;
+mod machine_account;
 mod mechanism;
 pub mod membership;
 mod password_generator;
 mod password_policy;
 mod policy;
-mod pool;
 mod sasl;
-mod shared;
 mod state;
 mod tls;
 mod vault;
@@ -82,7 +82,7 @@ pub use verify::{
     ntlm::{NetlogonForwarder, NtlmError},
     oauth_token::{TokenError, TokenVerifier},
     password::DirectoryAuthError,
-    second_factor::{TotpEnrolment, TotpState},
+    totp::{TotpEnrolment, TotpState},
 };
 
 /// Stored types that are exported only for the golden-file tests.
@@ -94,7 +94,7 @@ pub mod stored {
         state::password_record::PasswordRecord,
         verify::{
             app_password::StoredAppPassword as AppPassword, ntlm::local::NtHash,
-            scram::keys::StoredScramKeys as ScramKeys, second_factor::StoredTotp as Totp,
+            scram::keys::StoredScramKeys as ScramKeys, totp::StoredTotp as Totp,
         },
     };
 }

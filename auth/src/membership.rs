@@ -5,7 +5,7 @@
 //! is generated from it. An administrator's password is used for one connection and then zeroized.
 //! It is never stored or logged.
 
-mod doctor;
+mod diagnostics;
 mod error;
 mod findings;
 mod health_check;
@@ -33,10 +33,10 @@ pub use health_check::HealthProblem;
 pub use join::{JoinReport, JoinRequest};
 pub use rotate::RotateReport;
 
-pub use crate::machine::MachineAccount;
+pub use crate::machine_account::MachineAccount;
 use crate::{
     Authenticator, Service,
-    machine::{PASSWORD_CONTEXT, machine_accounts, password},
+    machine_account::{PASSWORD_CONTEXT, machine_accounts, password},
     verify::keytab::Keytab,
 };
 pub use findings::{CheckStatus, DoctorFinding};

@@ -1,15 +1,15 @@
 //! SASL exchanges: one state machine for each mechanism, driven by [`Exchange`].
 
 mod basic;
-mod bearer;
 mod cached_login;
 #[cfg(test)]
 mod directory_tests;
 mod driver;
 mod external;
-mod kerberos;
+mod gssapi;
 mod ntlm;
 pub(crate) mod ntlm_response;
+mod oauthbearer;
 pub(crate) mod password;
 #[cfg(test)]
 mod password_tests;
@@ -24,19 +24,19 @@ mod tests;
 
 use std::sync::Arc;
 
-use bearer::BearerExchange;
 pub use driver::{Base64Driver, Base64Step, SaslDriver, SaslProfile};
-use kerberos::KerberosExchange;
 use ntlm::NtlmExchange;
 use scram::ScramExchange;
 use spnego::SpnegoExchange;
 
 use crate::{
     AuthError, Identity, LoginOrigin, Mechanism,
+    auth_state::{AuthState, LoginFailure},
     sasl::password::PasswordAttempt,
-    shared::{AuthState, LoginFailure},
     verify::password::text::Password,
 };
+use gssapi::KerberosExchange;
+use oauthbearer::BearerExchange;
 
 /// The maximum length of one client message.
 const MAX_INPUT_LEN: usize = 64 * 1024;

@@ -5,7 +5,7 @@
 //! | --- | --- |
 //! | `password` | Passwords, verified with Argon2id or by the user's external directory |
 //! | `app_password` | App passwords, each generated for one client |
-//! | `second_factor` | TOTP and recovery codes |
+//! | `totp` | TOTP and recovery codes |
 //! | `kerberos`, `keytab`, `spnego` | Kerberos tickets |
 //! | `ntlm` | NTLMv2 responses |
 //! | `scram` | SCRAM-SHA-256 proofs |
@@ -20,5 +20,5 @@ pub(crate) mod ntlm;
 pub(crate) mod oauth_token;
 pub(crate) mod password;
 pub(crate) mod scram;
-pub(crate) mod second_factor;
 pub(crate) mod spnego;
+pub(crate) mod totp;

@@ -4,7 +4,7 @@ use posthouse_directory::{Account, AccountOrigin};
 
 use crate::{
     AuthError, PasswordPolicy,
-    shared::AuthState,
+    auth_state::AuthState,
     verify::password::{self, text::Password},
 };
 

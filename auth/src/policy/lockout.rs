@@ -1,13 +1,13 @@
 //! Lockout after repeated failures, per account and per address.
 //!
 //! Each node counts failures in memory and publishes them to the other nodes in increments
-//! ([`shared`]). Locks are replicated immediately, in batches. A flood of failures therefore does
+//! ([`cluster_counts`]). Locks are replicated immediately, in batches. A flood of failures therefore does
 //! not cause a flood of writes. Unknown names are not counted, because their logins fail anyway.
 //!
 //! A lock applies to passwords only. Kerberos tickets cannot be guessed, so an attacker cannot lock
 //! out a user who has a ticket.
 
-mod shared;
+mod cluster_counts;
 
 use std::{collections::HashMap, hash::Hash, net::IpAddr, sync::Arc, time::Duration};
 
@@ -17,7 +17,7 @@ use posthouse_directory::{AccountId, Actor, Change, key};
 use tokio::sync::mpsc;
 
 use crate::directory_access::DirectoryAccess;
-use shared::SharedFailures;
+use cluster_counts::SharedFailures;
 
 /// The ephemeral space that holds the replicated locks.
 const SPACE: &str = "lockout";
@@ -177,7 +177,7 @@ impl Lockout {
         let local_count = state.record_failure(subject, now, length);
         let until = now.after(length);
         if local_count + published < limit {
-            if local_count >= shared::increment_size(limit)
+            if local_count >= cluster_counts::increment_size(limit)
                 && self.shared.publish(subject, local_count, until)
             {
                 state.reset(subject);

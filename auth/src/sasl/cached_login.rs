@@ -1,8 +1,8 @@
 //! Authenticates HTTP Basic requests from the cache of recently verified credentials.
 
 use crate::{
-    Identity, LoginOrigin, Mechanism, grant::SessionGrant, policy::lockout::LockoutSubject,
-    shared::AuthState,
+    Identity, LoginOrigin, Mechanism, auth_state::AuthState, grant::SessionGrant,
+    policy::lockout::LockoutSubject,
 };
 
 impl AuthState {

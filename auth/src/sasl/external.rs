@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Step;
 use crate::{
     AuthError, LoginOrigin, Mechanism,
-    shared::{AuthState, LoginFailure},
+    auth_state::{AuthState, LoginFailure},
     verify::{certificates::CertificateLoginError, password::text::MAX_NAME_LEN},
 };
 

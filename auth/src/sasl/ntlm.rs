@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::Step;
 use crate::{
     AuthError, LoginOrigin, Mechanism,
+    auth_state::{AuthState, LoginFailure},
     sasl::ntlm_response::{self, NtlmLogin},
-    shared::{AuthState, LoginFailure},
     verify::ntlm::PendingChallenge,
 };
 

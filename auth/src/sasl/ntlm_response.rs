@@ -12,10 +12,10 @@ use tokio::time::Instant;
 
 use crate::{
     AuthError, Identity, LoginOrigin, Mechanism,
+    auth_state::{AuthState, LoginFailure},
     directory_access::DirectoryAccess,
     error::escaped,
     policy::lockout::LockoutSubject,
-    shared::{AuthState, LoginFailure},
     verify::{
         ntlm::{
             NtlmSession, PendingChallenge, TargetNames, contains,

@@ -7,10 +7,11 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use crate::{
-    AuthError, CredentialId, Identity, LoginOrigin, Mechanism, NtlmError, credentials,
+    AuthError, CredentialId, Identity, LoginOrigin, Mechanism, NtlmError,
+    auth_state::{AuthState, LoginFailure},
+    credentials,
     error::escaped,
     policy::{admission, delegates, lockout::LockoutSubject},
-    shared::{AuthState, LoginFailure},
     verify::{
         app_password::AppPasswordMatch,
         password::{

@@ -18,8 +18,8 @@ use tokio::time::Instant;
 use super::Step;
 use crate::{
     AuthError, LoginOrigin, Mechanism,
+    auth_state::{AuthState, LoginFailure},
     policy::lockout::LockoutSubject,
-    shared::{AuthState, LoginFailure},
     verify::scram::{
         ScramKeys,
         keys::{ITERATIONS, SALT_LEN},

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use super::{
     Step,
-    kerberos::KerberosExchange,
+    gssapi::KerberosExchange,
     ntlm::{NtlmExchange, NtlmStep},
 };
 use crate::{
     AuthError, LoginOrigin, Mechanism,
+    auth_state::{AuthState, LoginFailure},
     sasl::ntlm_response::{self, NtlmLogin},
-    shared::{AuthState, LoginFailure},
     verify::{
         ntlm::{self, NtlmError, Side},
         spnego::{Mech, NegState, NegTokenInit, NegTokenResp, encode_response},

@@ -6,7 +6,7 @@ use posthouse_netlogon::{BoxFuture, ChannelConfig, ComputerAccount, DomainContro
 use super::crypto;
 use crate::{
     context::AuthContext,
-    machine::{self, MachineAccount},
+    machine_account::{self, MachineAccount},
     verify::password::ldap::LdapBinder,
 };
 
@@ -29,7 +29,7 @@ impl ChannelConfig for Road<'_> {
 
     fn secrets(&self) -> Vec<Key> {
         let keys = self.member.machine.keys().take(MAX_SECRETS);
-        let passwords = keys.filter_map(|key| machine::password(&self.ctx.vault, key));
+        let passwords = keys.filter_map(|key| machine_account::password(&self.ctx.vault, key));
         passwords.map(|password| crypto::nt_hash(&password)).collect()
     }
 

@@ -29,7 +29,7 @@ use super::{
 use crate::{
     AuthError,
     context::AuthContext,
-    machine::{self, MachineAccount},
+    machine_account::{self, MachineAccount},
     verify::password::ldap::{self, LdapBinder},
 };
 
@@ -105,7 +105,7 @@ impl NtlmDomain {
     /// Reloads the domain membership. If several domains are joined, the earliest is used, because
     /// a CHALLENGE can name only one.
     pub(crate) fn reload(&self, ctx: &AuthContext) {
-        let members = machine::machine_accounts(&*ctx.directory).into_iter();
+        let members = machine_account::machine_accounts(&*ctx.directory).into_iter();
         let first = members.min_by_key(|member| (member.machine.joined, member.source.0));
         let found = first.map(|member| {
             let names = TargetNames {

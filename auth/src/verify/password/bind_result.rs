@@ -3,7 +3,7 @@
 
 use ldap3::LdapResult;
 
-use super::{DirectoryAuthError, policy};
+use super::{DirectoryAuthError, ppolicy};
 use crate::{AuthError, error::escaped};
 
 /// LDAP result codes (RFC 4511 appendix A.2).
@@ -34,7 +34,7 @@ pub(super) fn check_bind_result(result: &LdapResult) -> Result<(), AuthError> {
         code::INVALID_CREDENTIALS => {
             // The message takes precedence, because FreeIPA's control reports "expired" before the
             // password has been checked.
-            let from_control = || policy::parse_response(&result.ctrls);
+            let from_control = || ppolicy::parse_response(&result.ctrls);
             from_ad_code(text)
                 .or_else(|| from_message(text))
                 .or_else(from_control)
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn policy_control_is_used_when_message_is_unknown() {
         let raw = |error| RawControl {
-            ctype: policy::request().ctype,
+            ctype: ppolicy::request().ctype,
             crit: false,
             val: Some(vec![0x30, 3, 0x81, 1, error]),
         };

@@ -18,7 +18,7 @@ use super::{
     entry::UserEntry,
     lookup::{self, read},
     mapped::primary_principal,
-    policy,
+    ppolicy,
     text::Password,
     verify_error::VerifyError,
 };
@@ -194,7 +194,7 @@ async fn bind_as_user<'a>(
 ) -> Result<UserBind<'a>, VerifyError> {
     let entry = lookup::user_entry(directories, source, account)?;
     let (permit, mut ldap) = directories.binder.connection(source, deadline).await?;
-    let bound = ldap.with_controls(policy::request()).simple_bind(&entry.name, old.as_sent());
+    let bound = ldap.with_controls(ppolicy::request()).simple_bind(&entry.name, old.as_sent());
     match check_bind_result(&bound.await.map_err(connection_error)?) {
         Ok(()) => Ok(UserBind { entry, permit, ldap, expired: false }),
         Err(AuthError::PasswordExpired) => Ok(UserBind { entry, permit, ldap, expired: true }),

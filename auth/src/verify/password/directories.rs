@@ -7,7 +7,7 @@ use posthouse_sources::SourceOptions;
 use tokio::sync::Semaphore;
 
 use super::{EntryCache, ldap::LdapBinder, verify_error::VerifyError};
-use crate::{context::AuthContext, pool::BlockingPool, verify::keytab::KeytabStore};
+use crate::{blocking_pool::BlockingPool, context::AuthContext, verify::keytab::KeytabStore};
 
 pub(crate) struct ExternalDirectories {
     pub(crate) ctx: Arc<AuthContext>,

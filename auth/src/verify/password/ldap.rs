@@ -18,13 +18,13 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
+use super::ppolicy;
 use crate::{
     AuthError,
     verify::password::{
         bind_result::{check_bind_result, code},
         circuit_breaker::CircuitBreakers,
         entry::UserEntry,
-        policy,
         verify_error::VerifyError,
     },
 };
@@ -264,7 +264,7 @@ impl LdapBinder {
 }
 
 async fn try_bind(ldap: &mut ldap3::Ldap, entry: &UserEntry, password: &str) -> BindAttempt {
-    match ldap.with_controls(policy::request()).simple_bind(&entry.name, password).await {
+    match ldap.with_controls(ppolicy::request()).simple_bind(&entry.name, password).await {
         // The controller has not checked the password.
         Ok(result) if matches!(result.rc, code::BUSY | code::UNAVAILABLE) => {
             BindAttempt::NotProcessed(format!("result {}", result.rc))

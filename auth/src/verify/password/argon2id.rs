@@ -10,7 +10,7 @@ use posthouse_directory::PasswordVerifier;
 use zeroize::Zeroizing;
 
 use crate::{
-    pool::{BlockingPool, OverloadedError},
+    blocking_pool::{BlockingPool, OverloadedError},
     verify::password::text::{Password, prepare},
 };
 

@@ -8,7 +8,7 @@ use posthouse_directory::Account;
 use super::Step;
 use crate::{
     AuthError, Identity, LoginOrigin, Mechanism,
-    shared::{AuthState, LoginFailure},
+    auth_state::{AuthState, LoginFailure},
     verify::{
         oauth_token::{TokenError, TokenVerifier},
         password::text::MAX_NAME_LEN,

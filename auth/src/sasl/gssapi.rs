@@ -9,8 +9,9 @@ use posthouse_directory::{Account, key};
 
 use super::{Step, security_layer};
 use crate::{
-    AuthError, Identity, LoginOrigin, Mechanism, explain,
-    shared::{AuthState, LoginFailure},
+    AuthError, Identity, LoginOrigin, Mechanism,
+    auth_state::{AuthState, LoginFailure},
+    explain,
     state::replay_cache,
     verify::{
         kerberos::{

@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 
 use crate::{
     AuthError, AuthOptions, CredentialId, FailureRecord, Identity, LoginOrigin, Mechanism,
+    blocking_pool::BlockingPool,
     context::AuthContext,
     directory_access::DirectoryAccess,
     error::escaped,
@@ -27,7 +28,6 @@ use crate::{
         session_monitor::SessionMonitor,
         upstream_throttle::UpstreamThrottle,
     },
-    pool::BlockingPool,
     state::{
         auth_cache::AuthCache, failures::FailureLog, last_login::LastLoginRecorder,
         replay_cache::ReplayCache, sessions::SessionStore, verifier_cache::VerifierCache,
@@ -40,7 +40,7 @@ use crate::{
         ntlm,
         oauth_token::TokenVerifier,
         password::{Argon2Cost, Argon2Hasher, ExternalDirectories},
-        second_factor::UsedCodes,
+        totp::UsedCodes,
     },
 };
 

@@ -1,5 +1,5 @@
-//! The doctor: health checks that detect problems before they make logins fail. Each finding has a
-//! cause and a remedy.
+//! Health checks that detect problems before they make logins fail. Each finding has a cause and a
+//! remedy.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{SourceKind, SourceSpec, key};
