@@ -5,12 +5,12 @@ use std::time::Duration;
 use ldap3::{
     Ldap, LdapError, ResultEntry, Scope,
     asn1::{PL, StructureTag},
-    controls::{Control, ControlType, PagedResults, RawControl},
+    controls::{Control, PagedResults, RawControl},
 };
 
 use crate::{
     SourceError, ad::LdapEntry, connect::code, entries::MAX_ENTRIES, error::sanitize_message,
-    locate::Controller, referrals::Referrals,
+    locate::Controller, paged_results::next_cookie, referrals::Referrals,
 };
 
 /// The timeout for receiving the next entry.
@@ -182,27 +182,6 @@ pub(crate) struct SearchParams<'a> {
     pub(crate) controls: &'a [RawControl],
 }
 
-fn next_cookie(controls: &[Control]) -> Vec<u8> {
-    controls
-        .iter()
-        .find_map(|Control(kind, raw)| match kind {
-            // The library's parser for this control panics on malformed values.
-            Some(ControlType::PagedResults) => paged_cookie(raw.val.as_deref()?),
-            _ => None,
-        })
-        .unwrap_or_default()
-}
-
-/// Extracts the cookie from a realSearchControlValue (RFC 2696 §2).
-fn paged_cookie(value: &[u8]) -> Option<Vec<u8>> {
-    let (_, tag) = ldap3::asn1::parse_tag(value).ok()?;
-    let PL::C(parts) = tag.payload else { return None };
-    match parts.into_iter().nth(1)?.payload {
-        PL::P(cookie) => Some(cookie),
-        PL::C(_) => None,
-    }
-}
-
 /// Parses a SearchResultEntry (RFC 4511 §4.5.2). Returns `None` if it is malformed or too large.
 pub(crate) fn parse_entry(found: ResultEntry) -> Option<LdapEntry> {
     let mut parts = constructed(found.0)?.into_iter();
@@ -239,25 +218,5 @@ fn primitive(tag: StructureTag) -> Option<Vec<u8>> {
     match tag.payload {
         PL::P(bytes) => Some(bytes),
         PL::C(_) => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn malformed_paging_control_ends_paging() {
-        for (value, want) in [
-            (&[0x30, 0x07, 0x02, 0x01, 0x00, 0x04, 0x02, 7, 8][..], &[7, 8][..]),
-            (&[0x30, 0x05, 0x02, 0x01, 0x00, 0x04, 0x00], &[]),
-            (&[], &[]),
-            (&[0x30], &[]),
-            (&[0x04, 0x01, 0x00], &[]),
-            (&[0x30, 0x03, 0x02, 0x01, 0x00], &[]),
-            (&[0x30, 0x80, 0x00], &[]),
-        ] {
-            assert_eq!(paged_cookie(value).unwrap_or_default(), want, "{value:?}");
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! Entry points for fuzzing. They panic if an invariant is violated.
 
-use crate::locate::ping;
+use crate::locate::ldap_ping;
 
 /// A domain controller's response to an LDAP ping, used as a seed.
 pub const PING_RESPONSE: &[u8] =
@@ -17,7 +17,7 @@ const MAX_NAME: usize = 255;
 /// # Panics
 /// Panics if a parsed name is longer than DNS allows.
 pub fn ping_response(datagram: &[u8]) {
-    let Some(response) = ping::parse_response(datagram) else { return };
+    let Some(response) = ldap_ping::parse_response(datagram) else { return };
     for name in [
         response.domain,
         response.host,

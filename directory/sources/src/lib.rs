@@ -27,6 +27,7 @@ mod mail_attributes;
 pub mod mapped;
 pub mod options;
 pub mod packed_list;
+mod paged_results;
 pub mod plan;
 mod preview;
 mod reader;

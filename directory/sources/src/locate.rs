@@ -1,7 +1,7 @@
 //! Locates the servers of a source, orders them by site and resolves their addresses.
 
 mod discovery;
-pub(crate) mod ping;
+pub(crate) mod ldap_ping;
 mod site;
 mod srv;
 

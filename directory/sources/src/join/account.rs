@@ -7,11 +7,10 @@ use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
 
 use super::{
-    JoinError, JoinTarget, SpnConflict,
-    keys::AES_ONLY,
-    names,
+    JoinError, JoinTarget, SpnConflict, names,
     probe::{MAX_SKEW, skew},
     session::{JoinSession, is_attribute_rejection},
+    string_to_key::AES_ONLY,
 };
 use crate::referrals::dn_to_domain;
 

@@ -1,7 +1,7 @@
 //! Generates the commands that a domain administrator runs when the cluster may not create its own
 //! account.
 
-use super::{keys::user_salt, names};
+use super::{names, string_to_key::user_salt};
 
 /// The commands for one kind of KDC.
 #[derive(Clone, Debug, PartialEq, Eq)]

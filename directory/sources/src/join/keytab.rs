@@ -3,7 +3,7 @@
 use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
 
-use super::keys::KerberosKey;
+use super::string_to_key::KerberosKey;
 
 /// File format version 2, big-endian.
 const VERSION_2: [u8; 2] = [5, 2];
@@ -97,7 +97,7 @@ fn parse_principal(record: &[u8]) -> Option<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::keys::derive_keys, *};
+    use super::{super::string_to_key::derive_keys, *};
 
     #[test]
     fn only_entries_of_this_realm_are_replaced() {

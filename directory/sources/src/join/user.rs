@@ -6,8 +6,8 @@ use posthouse_cluster::Timestamp;
 use zeroize::Zeroizing;
 
 use super::{
-    DirectoryCredentials, JoinError, JoinTarget, KeytabWriter, derive_keys, keys::user_salt,
-    session::JoinSession,
+    DirectoryCredentials, JoinError, JoinTarget, KeytabWriter, derive_keys, session::JoinSession,
+    string_to_key::user_salt,
 };
 
 /// A user account, as read with its own credentials.

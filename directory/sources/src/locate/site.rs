@@ -18,7 +18,7 @@ use tokio::{
 
 use super::{
     Controller,
-    ping::{self, PingResponse},
+    ldap_ping::{self, PingResponse},
     resolve,
 };
 
@@ -96,14 +96,14 @@ async fn ping_one(domain: &str, address: SocketAddr) -> Option<PingResponse> {
     let socket = UdpSocket::bind(any).await.ok()?;
     // A connected socket ignores datagrams from other addresses.
     socket.connect(address).await.ok()?;
-    let request = ping::encode_request(domain);
+    let request = ldap_ping::encode_request(domain);
     let mut datagram = vec![0; MAX_DATAGRAM_BYTES];
     loop {
         socket.send(&request).await.ok()?;
         let Ok(received) = timeout(RETRANSMIT_INTERVAL, socket.recv(&mut datagram)).await else {
             continue;
         };
-        let response = ping::parse_response(datagram.get(..received.ok()?)?)?;
+        let response = ldap_ping::parse_response(datagram.get(..received.ok()?)?)?;
         return response.domain.eq_ignore_ascii_case(domain).then_some(response);
     }
 }
@@ -138,8 +138,8 @@ mod tests {
             // Drop the first request.
             let _ = server.recv_from(&mut bytes).await.unwrap();
             let (length, from) = server.recv_from(&mut bytes).await.unwrap();
-            assert_eq!(bytes[..length], ping::encode_request("ad.example.test"));
-            server.send_to(ping::tests::SAMBA_RESPONSE, from).await.unwrap();
+            assert_eq!(bytes[..length], ldap_ping::encode_request("ad.example.test"));
+            server.send_to(ldap_ping::tests::SAMBA_RESPONSE, from).await.unwrap();
         });
         let response = ping_one("ad.example.test", address).await.unwrap();
         assert_eq!(response.client_site, "Default-First-Site-Name");
