@@ -34,15 +34,24 @@ const KNOWN_PARAMS: [&str; 16] = [
 /// Parameter names and values.
 pub(crate) type Params = Vec<(String, String)>;
 
+/// A field value with its parameters.
+pub(crate) struct ParsedValue {
+    pub main: String,
+    pub params: Params,
+    /// Every parameter was read.
+    pub is_complete: bool,
+}
+
 /// Returns the main value in lower case, and the parameters with their names in lower case.
 /// RFC 2231 continuations are joined. Non-ASCII values stay encoded under `name*`, which is the
 /// form that clients understand (RFC 2231 §6).
 pub(crate) fn parse(value: &str) -> (String, Params) {
-    parse_checked(value).0
+    let ParsedValue { main, params, .. } = parse_checked(value);
+    (main, params)
 }
 
 /// Like [`parse`], and also returns whether every parameter was read.
-pub(crate) fn parse_checked(value: &str) -> ((String, Params), bool) {
+pub(crate) fn parse_checked(value: &str) -> ParsedValue {
     let mut scanner =
         ParamScanner { text: value, at: 0, has_unclosed_comment: false, has_unclosed_quote: false };
     let first = scanner.main_value();
@@ -53,7 +62,7 @@ pub(crate) fn parse_checked(value: &str) -> ((String, Params), bool) {
         params.extend(param);
     }
     let is_complete = params.len() < MAX_PARAMS || scanner.next_param().is_none();
-    ((first, join_continuations(params)), is_complete)
+    ParsedValue { main: first, params: join_continuations(params), is_complete }
 }
 
 /// Returns the decoded value of a parameter in either plain or RFC 2231 form.

@@ -112,10 +112,10 @@ impl<'a> HeaderValues<'a> {
 
     fn params(&mut self, field: &Field<'_>) -> (String, params::Params) {
         let value = self.value(field).into_owned();
-        let ((first, params), has_all) = params::parse_checked(&value);
+        let params::ParsedValue { main, params, is_complete } = params::parse_checked(&value);
         let fits = self.budget.charge(value.len());
-        self.is_complete &= has_all && fits && field.value.len() <= MAX_VALUE;
-        if fits { (first, params) } else { (first, Vec::new()) }
+        self.is_complete &= is_complete && fits && field.value.len() <= MAX_VALUE;
+        if fits { (main, params) } else { (main, Vec::new()) }
     }
 
     /// Builds the IMAP ENVELOPE.
