@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, DocumentSpace,
-    Rights, Sid, SourceSpec,
+    Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, Document,
+    DocumentKey, DocumentSpace, Rights, Sid, SourceSpec,
 };
 use tokio::sync::broadcast;
 
@@ -59,6 +59,20 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Returns whether this is the only node.
     fn is_single_node(&self) -> bool;
     fn updates(&self) -> broadcast::Receiver<DirectoryUpdate>;
+}
+
+impl dyn DirectoryAccess + '_ {
+    /// Works like [`Directory::get`].
+    pub(crate) fn get<T: Document>(&self, key: T::Key) -> Option<T> {
+        serde_json::from_str(&self.document(T::SPACE, &key.encode())?).ok()
+    }
+
+    /// Works like [`Directory::get_all`].
+    pub(crate) fn get_all<T: Document>(&self) -> Vec<(T::Key, T)> {
+        let keys = self.documents(T::SPACE, &[]).into_iter().map(|(key, _)| key);
+        keys.filter_map(|key| Some((T::Key::decode(&key)?, self.get(T::Key::decode(&key)?)?)))
+            .collect()
+    }
 }
 
 impl DirectoryAccess for Directory {

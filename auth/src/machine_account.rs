@@ -1,10 +1,8 @@
 //! The cluster's machine accounts in external directories, which are stored alongside their
 //! sources.
 
-use std::sync::Arc;
-
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_directory::{DocumentSpace, SourceId};
+use posthouse_directory::SourceId;
 use posthouse_sources::join::{Machine, MachineKey};
 use zeroize::Zeroizing;
 
@@ -24,11 +22,8 @@ pub struct MachineAccount {
 
 /// Returns all stored machine accounts.
 pub(crate) fn machine_accounts(directory: &dyn DirectoryAccess) -> Vec<MachineAccount> {
-    let member = |(key, text): (Vec<u8>, Arc<str>)| {
-        let source = SourceId(uuid::Uuid::from_slice(&key).ok()?);
-        Some(MachineAccount { source, machine: serde_json::from_str(&text).ok()? })
-    };
-    directory.documents(DocumentSpace::MachineAccount, &[]).into_iter().filter_map(member).collect()
+    let all = directory.get_all::<Machine>().into_iter();
+    all.map(|(source, machine)| MachineAccount { source, machine }).collect()
 }
 
 /// Decrypts a machine account's password. Returns `None` if it was encrypted with a different vault

@@ -1,11 +1,8 @@
 //! Per-domain webmail branding and user permissions.
 
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
 
-use crate::{Change, Directory, DocumentSpace, DomainId};
+use crate::{AccountId, Change, Directory, Document, DocumentKey, DocumentSpace, DomainId};
 
 /// The webmail settings of one domain, or the global ones. A field that a domain leaves unset is
 /// inherited from the global settings.
@@ -40,6 +37,29 @@ pub struct Appearance {
     /// The idle timeout of a web session. It applies only if it is shorter than the cluster-wide
     /// setting.
     pub idle_seconds: Option<u64>,
+}
+
+impl Document for Appearance {
+    const SPACE: DocumentSpace = DocumentSpace::Appearance;
+    type Key = Option<DomainId>;
+}
+
+/// The logo of a domain, or the global one, as text.
+#[derive(Serialize, Deserialize)]
+struct Logo(String);
+
+impl Document for Logo {
+    const SPACE: DocumentSpace = DocumentSpace::Appearance;
+    type Key = Vec<u8>;
+}
+
+/// A user's webmail preferences. Only the web UI interprets them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Preferences(pub serde_json::Map<String, serde_json::Value>);
+
+impl Document for Preferences {
+    const SPACE: DocumentSpace = DocumentSpace::Preferences;
+    type Key = AccountId;
 }
 
 /// A link to the help desk, a legal notice or a similar page.
@@ -89,29 +109,17 @@ impl UserPermissions {
 impl Appearance {
     /// Returns the change that stores these settings for `domain`, or globally for `None`.
     pub fn set(&self, domain: Option<DomainId>) -> Change {
-        let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
-        Change::PutDocument { space: DocumentSpace::Appearance, key: key(domain), value }
+        Change::put_unless_default(domain, self)
     }
 
     /// Returns the change that stores the logo as text. The logo is a separate document because the
     /// main document is read on every request.
     pub fn set_logo(domain: Option<DomainId>, picture: Option<&str>) -> Change {
-        let value = picture.and_then(|picture| serde_json::to_string(picture).ok());
-        Change::PutDocument { space: DocumentSpace::Appearance, key: logo_key(domain), value }
+        Change::put_or_remove(logo_key(domain), picture.map(|text| Logo(text.to_owned())).as_ref())
     }
 
-    /// Returns the effective settings of `domain`. `document` looks up a document of
-    /// [`DocumentSpace::Appearance`] by key.
-    pub fn effective(domain: DomainId, document: impl Fn(&[u8]) -> Option<Arc<str>>) -> Self {
-        let [own, global] = [Some(domain), None].map(|scope| Self::parse(document(&key(scope))));
-        own.with_defaults(global)
-    }
-
-    fn parse(text: Option<Arc<str>>) -> Self {
-        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
-    }
-
-    fn with_defaults(self, global: Self) -> Self {
+    /// Returns these settings with their unset fields taken from `global`.
+    pub fn with_defaults(self, global: Self) -> Self {
         Self {
             name: self.name.or(global.name),
             colour: self.colour.or(global.colour),
@@ -135,24 +143,20 @@ impl Appearance {
     }
 }
 
-fn key(domain: Option<DomainId>) -> Vec<u8> {
-    domain.map_or(Uuid::nil(), |domain| domain.0).as_bytes().to_vec()
-}
-
 fn logo_key(domain: Option<DomainId>) -> Vec<u8> {
-    [key(domain).as_slice(), b"logo"].concat()
+    [domain.encode().as_slice(), b"logo"].concat()
 }
 
 impl Directory {
     /// Returns the effective settings for the users of a domain.
     pub fn appearance(&self, domain: DomainId) -> Appearance {
-        Appearance::effective(domain, |key| self.document(DocumentSpace::Appearance, key))
+        self.configured_appearance(Some(domain)).with_defaults(self.configured_appearance(None))
     }
 
     /// Returns the settings configured for `domain`, or the global ones for `None`, without
     /// inheritance.
     pub fn configured_appearance(&self, domain: Option<DomainId>) -> Appearance {
-        Appearance::parse(self.document(DocumentSpace::Appearance, &key(domain)))
+        self.get(domain).unwrap_or_default()
     }
 
     /// Finds the first configured appearance whose JSON contains `needle` and that satisfies
@@ -163,14 +167,14 @@ impl Directory {
         predicate: impl Fn(&Appearance) -> bool,
     ) -> Option<Option<DomainId>> {
         self.documents(DocumentSpace::Appearance, &[]).into_iter().find_map(|(key, text)| {
-            let id = Uuid::from_slice(&key).ok()?;
-            (text.contains(needle) && predicate(&Appearance::parse(Some(text))))
-                .then(|| (!id.is_nil()).then_some(DomainId(id)))
+            let domain = Option::<DomainId>::decode(&key)?;
+            (text.contains(needle) && predicate(&self.configured_appearance(domain)))
+                .then_some(domain)
         })
     }
 
     /// Returns the logo configured for `domain`, or the global one for `None`.
     pub fn logo(&self, domain: Option<DomainId>) -> Option<String> {
-        serde_json::from_str(&self.document(DocumentSpace::Appearance, &logo_key(domain))?).ok()
+        self.get(logo_key(domain)).map(|Logo(text)| text)
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, DocumentSpace};
+use crate::{AccountId, Change, Directory, Document, DocumentSpace};
 
 /// The policy by which a resource responds to booking requests. It is stored as a separate document
 /// so that the wire format of accounts does not change.
@@ -19,15 +19,15 @@ pub struct BookingPolicy {
     pub ask_managers: bool,
 }
 
+impl Document for BookingPolicy {
+    const SPACE: DocumentSpace = DocumentSpace::Booking;
+    type Key = AccountId;
+}
+
 impl BookingPolicy {
     /// Returns the change that stores this policy. Requires [`crate::Share::LEVEL`].
     pub fn set(&self, room: AccountId) -> Change {
-        let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
-        Change::PutDocument {
-            space: DocumentSpace::Booking,
-            key: room.0.as_bytes().to_vec(),
-            value,
-        }
+        Change::put_unless_default(room, self)
     }
 }
 

@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountKind, AccountState, DocumentSpace, Domain, DomainId, Invite,
-    InviteId, JoinInfo, JoinedNode, MailboxMove, MembershipState, MoveState, NodeInfo, NodeInfoV1,
-    PasswordVerifier, Rights, SettingChange, SourceId, SourceKind, SourceSpec, StoreId, StoreInfo,
-    StoreInfoV1, TrainingSample, User,
+    Account, AccountId, AccountKind, AccountState, Document, DocumentKey, DocumentSpace, Domain,
+    DomainId, Invite, InviteId, JoinInfo, JoinedNode, MailboxMove, MembershipState, MoveState,
+    NodeInfo, NodeInfoV1, PasswordVerifier, Rights, SettingChange, SourceId, SourceKind,
+    SourceSpec, StoreId, StoreInfo, StoreInfoV1, TrainingSample, User,
     machine::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
     settings,
 };
@@ -199,6 +199,30 @@ pub enum Change {
 }
 
 impl Change {
+    /// Returns the change that stores a document.
+    pub fn put<T: Document>(key: T::Key, document: &T) -> Self {
+        Self::put_or_remove(key, Some(document))
+    }
+
+    /// Returns the change that removes a document.
+    pub fn remove<T: Document>(key: T::Key) -> Self {
+        Self::put_or_remove::<T>(key, None)
+    }
+
+    /// Returns the change that stores a document, or removes it for `None`.
+    pub fn put_or_remove<T: Document>(key: T::Key, document: Option<&T>) -> Self {
+        let value = document.and_then(|document| serde_json::to_string(document).ok());
+        Self::PutDocument { space: T::SPACE, key: key.encode(), value }
+    }
+
+    /// Returns the change that stores a document, or removes it if it equals the default.
+    pub fn put_unless_default<T: Document + Default + PartialEq>(
+        key: T::Key,
+        document: &T,
+    ) -> Self {
+        Self::put_or_remove(key, (*document != T::default()).then_some(document))
+    }
+
     /// Returns the minimum cluster level at which this change may be proposed.
     pub fn level(&self) -> u32 {
         match self {

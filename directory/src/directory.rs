@@ -16,10 +16,10 @@ use tokio::sync::{Semaphore, broadcast};
 use crate::{
     Account, AccountEntry, AccountId, AccountKindView, AccountStateView, AccountView, Actor,
     AuditEntry, Change, ChangeError, ChangeOutcome, ChangeRefusedError, Collision, DeliveryTarget,
-    DocumentSpace, Domain, DomainId, Invite, LeaverMail, LeaverPolicy, MailLimitViolations,
-    MailLimits, MailboxMove, MailboxTransfer, NodeInfo, Proposal, QueuedRecipientFlags, Resolution,
-    Rights, SendAs, SenderRestrictions, SettingType, SourceAttributes, SourceId, SourceSpec,
-    StoreId, StoreInfo, User,
+    Document, DocumentKey, DocumentSpace, Domain, DomainId, Invite, LeaverMail, LeaverPolicy,
+    MailLimitViolations, MailLimits, MailboxMove, MailboxTransfer, NodeInfo, Proposal,
+    QueuedRecipientFlags, Resolution, Rights, SendAs, SenderRestrictions, SettingType,
+    SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, User,
     machine::{
         self, DirectoryMachine, accounts_with_photo, decode_response, read_audit, read_photo,
         room_store, store_of,
@@ -345,18 +345,12 @@ impl Directory {
 
     /// Returns the pending mailbox transfer of a user who is being removed.
     pub fn mailbox_transfer(&self, account: AccountId) -> Option<MailboxTransfer> {
-        let text = self.document(DocumentSpace::MailboxTransfer, account.0.as_bytes())?;
-        serde_json::from_str(&text).ok()
+        self.get(account)
     }
 
     /// Returns all users who are being removed, with their pending mailbox transfers.
     pub fn mailbox_transfers(&self) -> Vec<(AccountId, MailboxTransfer)> {
-        let all = self.documents(DocumentSpace::MailboxTransfer, &[]).into_iter();
-        let read = |(key, text): (Vec<u8>, Arc<str>)| {
-            let id = AccountId(uuid::Uuid::from_slice(&key).ok()?);
-            Some((id, serde_json::from_str(&text).ok()?))
-        };
-        all.filter_map(read).collect()
+        self.get_all()
     }
 
     /// Finds the user who logs in as `name`: a login name in the primary domain, an address, a UPN
@@ -803,6 +797,26 @@ impl Directory {
         Ok(())
     }
 
+    /// Returns the document of type `T` that has this key.
+    pub fn get<T: Document>(&self, key: T::Key) -> Option<T> {
+        self.read(|index| index.get(key))
+    }
+
+    /// Returns all documents of type `T`, in key order.
+    pub fn get_all<T: Document>(&self) -> Vec<(T::Key, T)> {
+        self.get_prefixed(&[])
+    }
+
+    /// Returns the documents of type `T` whose encoded keys start with `prefix`, in key order.
+    pub fn get_prefixed<T: Document>(&self, prefix: &[u8]) -> Vec<(T::Key, T)> {
+        let all = self.documents(T::SPACE, prefix).into_iter();
+        all.filter_map(|(key, text)| {
+            Some((T::Key::decode(&key)?, serde_json::from_str(&text).ok()?))
+        })
+        .collect()
+    }
+
+    /// Returns the JSON text of a document.
     pub fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>> {
         self.read(|index| index.document(space, key))
     }

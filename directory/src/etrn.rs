@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Change, Directory, DocumentSpace, Relay};
+use crate::{Document, DocumentSpace, Relay};
 
 /// A server that is polled with ETRN, and its polling schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,26 +22,12 @@ pub struct EtrnServer {
     pub disabled: bool,
 }
 
+impl Document for EtrnServer {
+    const SPACE: DocumentSpace = DocumentSpace::EtrnServer;
+    type Key = Uuid;
+}
+
 impl EtrnServer {
     /// The maximum number of domains for one server.
     pub const MAX_DOMAINS: usize = 100;
-
-    /// Returns the change that stores or removes an entry.
-    pub fn set(id: Uuid, server: Option<&Self>) -> Change {
-        let value = server.and_then(|server| serde_json::to_string(server).ok());
-        Change::PutDocument { space: DocumentSpace::EtrnServer, key: id.as_bytes().to_vec(), value }
-    }
-}
-
-impl Directory {
-    pub fn etrn_server(&self, id: Uuid) -> Option<EtrnServer> {
-        serde_json::from_str(&self.document(DocumentSpace::EtrnServer, id.as_bytes())?).ok()
-    }
-
-    pub fn etrn_servers(&self) -> Vec<(Uuid, EtrnServer)> {
-        let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
-            Some((Uuid::from_slice(&key).ok()?, serde_json::from_str(&text).ok()?))
-        };
-        self.documents(DocumentSpace::EtrnServer, &[]).into_iter().filter_map(read).collect()
-    }
 }

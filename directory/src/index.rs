@@ -24,9 +24,9 @@ use uuid::Uuid;
 
 use crate::{
     Account, AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin,
-    AccountOriginView, AccountStateView, AccountView, Collision, DocumentSpace, Domain, DomainId,
-    Invite, MailboxMove, NodeInfo, Rights, Sid, SourceAttributes, SourceId, SourceSpec, StoreId,
-    StoreInfo,
+    AccountOriginView, AccountStateView, AccountView, Collision, Document, DocumentKey,
+    DocumentSpace, Domain, DomainId, Invite, MailboxMove, NodeInfo, Rights, Sid, SourceAttributes,
+    SourceId, SourceSpec, StoreId, StoreInfo,
     claim::{DomainLookup, assigned_addresses, implicit_address},
     machine::{own_rights, store_of},
     name, settings,
@@ -404,6 +404,11 @@ impl Index {
 
     pub(crate) fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>> {
         self.documents.get(&space)?.get(key).cloned()
+    }
+
+    /// See [`crate::Directory::get`].
+    pub(crate) fn get<T: Document>(&self, key: T::Key) -> Option<T> {
+        serde_json::from_str(&self.document(T::SPACE, &key.encode())?).ok()
     }
 
     pub(crate) fn entry(&self, id: AccountId) -> Option<&AccountEntry> {

@@ -2,9 +2,8 @@
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
 
-use crate::{Account, AccountId, Change, DocumentSpace, DomainId};
+use crate::{Account, AccountId, Change, Document, DocumentSpace, DomainId};
 
 /// The action for mail addressed to a leaver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +24,11 @@ pub enum LeaverMail {
     Reject,
 }
 
+impl Document for LeaverMail {
+    const SPACE: DocumentSpace = DocumentSpace::LeaverPolicy;
+    type Key = AccountId;
+}
+
 /// A domain's policy for leavers' mail. A per-user setting overrides the action.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaverPolicy {
@@ -33,6 +37,11 @@ pub struct LeaverPolicy {
     /// Whether the mail of the domain's leavers may be forwarded to external addresses.
     #[serde(default)]
     pub outside: bool,
+}
+
+impl Document for LeaverPolicy {
+    const SPACE: DocumentSpace = DocumentSpace::LeaverPolicy;
+    type Key = DomainId;
 }
 
 /// The transfer of a mailbox from a user who is being removed. The account stays, disabled, until
@@ -51,34 +60,34 @@ pub struct MailboxTransfer {
     pub problem: String,
 }
 
+impl Document for MailboxTransfer {
+    const SPACE: DocumentSpace = DocumentSpace::MailboxTransfer;
+    type Key = AccountId;
+}
+
 impl MailboxTransfer {
     /// The minimum cluster level for mailbox transfers. Older releases support neither the document
     /// nor the transfer.
-    pub const LEVEL: u32 = 6;
+    pub const LEVEL: u32 = DocumentSpace::MailboxTransfer.level();
 
     /// Returns the change that records this transfer for `account`.
     pub fn set(&self, account: AccountId) -> Change {
-        let (space, key) = (DocumentSpace::MailboxTransfer, account.0.as_bytes().to_vec());
-        Change::PutDocument { space, key, value: serde_json::to_string(self).ok() }
+        Change::put(account, self)
     }
 }
 
 impl LeaverMail {
     /// Returns the change that sets the action for one user. `None` reverts to the domain's policy.
     pub fn set(account: AccountId, mail: Option<&Self>) -> Change {
-        put_policy(account.0, mail.and_then(|mail| serde_json::to_string(mail).ok()))
+        Change::put_or_remove(account, mail)
     }
 }
 
 impl LeaverPolicy {
     /// Returns the change that sets a domain's policy. `None` reverts to keeping the mail.
     pub fn set(domain: DomainId, policy: Option<&Self>) -> Change {
-        put_policy(domain.0, policy.and_then(|policy| serde_json::to_string(policy).ok()))
+        Change::put_or_remove(domain, policy)
     }
-}
-
-fn put_policy(id: Uuid, value: Option<String>) -> Change {
-    Change::PutDocument { space: DocumentSpace::LeaverPolicy, key: id.as_bytes().to_vec(), value }
 }
 
 impl Account {

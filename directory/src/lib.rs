@@ -43,14 +43,14 @@ mod testing;
 mod time_range;
 
 pub use account::*;
-pub use appearance::{Appearance, BrandingLink, UserPermissions};
+pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
 pub use bayes::{BayesTable, TrainingSample};
 pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;
 pub use delegates::Delegate;
 pub use directory::{AccountFilter, Directory, DirectoryOptions, DirectoryUpdate, PersonQuery};
-pub use document::DocumentSpace;
+pub use document::{Document, DocumentKey, DocumentSpace};
 pub use entry::{
     AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,
     GroupView, ResourceView, UserView,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, DocumentSpace};
+use crate::{AccountId, Change, Document, DocumentSpace};
 
 /// The limits of a user, or those that a group imposes on its members. They are stored as a
 /// separate document so that the wire format of accounts does not change.
@@ -16,15 +16,15 @@ pub struct MailLimits {
     pub message_bytes: Option<u64>,
 }
 
+impl Document for MailLimits {
+    const SPACE: DocumentSpace = DocumentSpace::MailLimits;
+    type Key = AccountId;
+}
+
 impl MailLimits {
     /// Returns the change that sets the limits of a user or group. Requires level 6.
     pub fn set(&self, account: AccountId) -> Change {
-        let value = (*self != Self::default()).then(|| serde_json::to_string(self).ok()).flatten();
-        Change::PutDocument {
-            space: DocumentSpace::MailLimits,
-            key: account.0.as_bytes().to_vec(),
-            value,
-        }
+        Change::put_unless_default(account, self)
     }
 }
 

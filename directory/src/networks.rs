@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Change, Directory, DocumentSpace, SettingType, parse_networks, settings};
+use crate::{Change, Directory, Document, DocumentSpace, SettingType, parse_networks, settings};
 
 /// The maximum nesting depth to which groups are expanded.
 const MAX_DEPTH: usize = 5;
@@ -16,6 +16,11 @@ pub struct NetworkGroup {
     /// A comma-separated list of networks, addresses and other groups (`@name`).
     pub networks: String,
     pub description: String,
+}
+
+impl Document for NetworkGroup {
+    const SPACE: DocumentSpace = DocumentSpace::Networks;
+    type Key = String;
 }
 
 impl NetworkGroup {
@@ -30,13 +35,8 @@ impl NetworkGroup {
 
     /// Returns the change that creates, replaces or removes the named group.
     pub fn set(name: &str, group: Option<&Self>) -> Change {
-        let value = group.and_then(|group| serde_json::to_string(group).ok());
-        Change::PutDocument { space: DocumentSpace::Networks, key: key(name), value }
+        Change::put_or_remove(name.to_lowercase(), group)
     }
-}
-
-fn key(name: &str) -> Vec<u8> {
-    name.to_lowercase().into_bytes()
 }
 
 /// Validates a network list and returns the group names in it. The error identifies the entry that
@@ -67,16 +67,12 @@ fn network_lists(document: &Value) -> Vec<&str> {
 
 impl Directory {
     pub fn network_group(&self, name: &str) -> Option<NetworkGroup> {
-        let text = self.document(DocumentSpace::Networks, &key(name))?;
-        serde_json::from_str(&text).ok()
+        self.get(name.to_lowercase())
     }
 
     /// Returns all groups, sorted by name.
     pub fn network_groups(&self) -> Vec<(String, NetworkGroup)> {
-        let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
-            Some((String::from_utf8(key).ok()?, serde_json::from_str(&text).ok()?))
-        };
-        self.documents(DocumentSpace::Networks, &[]).into_iter().filter_map(read).collect()
+        self.get_all()
     }
 
     /// Replaces the group names in a network list with the groups' contents. An unknown group is
@@ -112,7 +108,8 @@ impl Directory {
     /// while there are any.
     pub fn network_group_references(&self, name: &str) -> Vec<String> {
         let references_group = |list: &str| {
-            network_group_names(list).is_ok_and(|all| all.iter().any(|one| key(one) == key(name)))
+            network_group_names(list)
+                .is_ok_and(|all| all.iter().any(|one| one.to_lowercase() == name.to_lowercase()))
         };
         let network_settings =
             settings::SETTINGS.iter().filter(|s| matches!(s.kind, SettingType::Networks { .. }));

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, DocumentSpace, shares::key_prefix};
+use crate::{AccountId, Change, Directory, Document, DocumentSpace, shares::key_prefix};
 
 /// A published calendar.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -11,6 +11,11 @@ pub struct Publication {
     pub secret: String,
     /// Whether only free/busy information is published.
     pub busy_only: bool,
+}
+
+impl Document for Publication {
+    const SPACE: DocumentSpace = DocumentSpace::Publication;
+    type Key = Vec<u8>;
 }
 
 impl std::fmt::Debug for Publication {
@@ -23,12 +28,7 @@ impl Publication {
     /// Returns the change that publishes or unpublishes a calendar. Requires
     /// [`crate::Share::LEVEL`].
     pub fn set(owner: AccountId, folder: u64, publication: Option<&Self>) -> Change {
-        let value = publication.and_then(|one| serde_json::to_string(one).ok());
-        Change::PutDocument {
-            space: DocumentSpace::Publication,
-            key: key_prefix(owner, folder),
-            value,
-        }
+        Change::put_or_remove(key_prefix(owner, folder), publication)
     }
 
     /// Returns the URL path, which is valid on every node.
@@ -40,9 +40,6 @@ impl Publication {
 impl Directory {
     /// Returns the publication of a calendar, or `None` if it is not published.
     pub fn publication(&self, owner: AccountId, folder: u64) -> Option<Publication> {
-        serde_json::from_str(
-            &self.document(DocumentSpace::Publication, &key_prefix(owner, folder))?,
-        )
-        .ok()
+        self.get(key_prefix(owner, folder))
     }
 }

@@ -2,9 +2,8 @@
 //! deliver outbound mail directly or is not trusted by recipients.
 
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
 
-use crate::{AccountId, Change, Directory, DocumentSpace, DomainId};
+use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId};
 
 /// The TLS mode of the connection to a relay host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,26 +50,36 @@ pub struct Relay {
     pub dkim: RelayDkim,
 }
 
+impl Document for Relay {
+    const SPACE: DocumentSpace = DocumentSpace::Relay;
+    type Key = Option<DomainId>;
+}
+
+/// The server that hosts the non-local recipients of a split domain.
+#[derive(Serialize, Deserialize)]
+struct SplitDomainHost(Relay);
+
+impl Document for SplitDomainHost {
+    const SPACE: DocumentSpace = DocumentSpace::SplitDomain;
+    type Key = DomainId;
+}
+
 impl Relay {
     /// The context under which the vault of the `auth` crate encrypts [`Relay::password`].
     pub const SECRET_CONTEXT: &'static str = "relay.password";
     /// The minimum cluster level for relay hosts.
-    pub const LEVEL: u32 = 9;
+    pub const LEVEL: u32 = DocumentSpace::Relay.level();
 
     /// Returns the change that sets the relay host for senders in `domain`, or the default relay
     /// host for `None`. A `relay` of `None` removes it.
     pub fn set(domain: Option<DomainId>, relay: Option<&Self>) -> Change {
-        let value = relay.and_then(|relay| serde_json::to_string(relay).ok());
-        Change::PutDocument { space: DocumentSpace::Relay, key: key(domain), value }
+        Change::put_or_remove(domain, relay)
     }
-}
 
-impl Relay {
     /// Returns the change that sets the server for a split domain's non-local recipients. With
     /// `None`, such recipients are unknown.
     pub fn set_split_domain_host(domain: DomainId, relay: Option<&Self>) -> Change {
-        let value = relay.and_then(|relay| serde_json::to_string(relay).ok());
-        Change::PutDocument { space: DocumentSpace::SplitDomain, key: key(Some(domain)), value }
+        Change::put_or_remove(domain, relay.cloned().map(SplitDomainHost).as_ref())
     }
 
     /// Returns the change that switches a user's mail to local delivery, or back to the other
@@ -82,22 +91,17 @@ impl Relay {
     }
 }
 
-fn key(domain: Option<DomainId>) -> Vec<u8> {
-    domain.map_or(Uuid::nil(), |domain| domain.0).as_bytes().to_vec()
-}
-
 impl Directory {
     /// Returns the relay host configured for `domain`, or the default relay host for `None`,
     /// without fallback.
     pub fn configured_relay(&self, domain: Option<DomainId>) -> Option<Relay> {
-        let text = self.document(DocumentSpace::Relay, &key(domain))?;
-        serde_json::from_str(&text).ok().filter(|relay: &Relay| !relay.host.is_empty())
+        self.get::<Relay>(domain).filter(|relay| !relay.host.is_empty())
     }
 
     /// Returns the server that hosts a split domain's non-local recipients.
     pub fn split_domain_host(&self, domain: DomainId) -> Option<Relay> {
-        let text = self.document(DocumentSpace::SplitDomain, &key(Some(domain)))?;
-        serde_json::from_str(&text).ok().filter(|relay: &Relay| !relay.host.is_empty())
+        let relay = self.get(domain).map(|SplitDomainHost(relay)| relay);
+        relay.filter(|relay| !relay.host.is_empty())
     }
 
     /// Returns the address at which the other server of a split domain still receives the user's

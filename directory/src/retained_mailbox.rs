@@ -6,9 +6,8 @@
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
 
-use crate::{AccountId, Change, Directory, DocumentSpace, DomainId, Rights, StoreId};
+use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId, Rights, StoreId};
 
 /// The metadata of a removed user's mailbox. It is almost empty for a mailbox that an older release
 /// left behind.
@@ -29,6 +28,11 @@ pub struct RetainedMailbox {
     pub guess: String,
 }
 
+impl Document for RetainedMailbox {
+    const SPACE: DocumentSpace = DocumentSpace::RetainedMailbox;
+    type Key = AccountId;
+}
+
 /// Returns the key of the document that holds the store id.
 pub(crate) fn store_key(id: AccountId) -> Vec<u8> {
     [id.0.as_bytes().as_slice(), b"store"].concat()
@@ -36,33 +40,27 @@ pub(crate) fn store_key(id: AccountId) -> Vec<u8> {
 
 impl RetainedMailbox {
     /// The minimum cluster level for retained mailboxes.
-    pub const LEVEL: u32 = 12;
-
-    fn put(&self, id: AccountId) -> Change {
-        let (space, key) = (DocumentSpace::RetainedMailbox, id.0.as_bytes().to_vec());
-        Change::PutDocument { space, key, value: serde_json::to_string(self).ok() }
-    }
+    pub const LEVEL: u32 = DocumentSpace::RetainedMailbox.level();
 
     /// Returns the change that removes a user and retains the mailbox.
     pub fn remove_user(&self, id: AccountId) -> Change {
-        Change::All(vec![self.put(id), Change::RemoveAccount(id)])
+        Change::All(vec![Change::put(id, self), Change::RemoveAccount(id)])
     }
 
     /// Returns the change that registers an orphaned mailbox found in `store`.
     pub fn register_orphan(&self, id: AccountId, store: StoreId) -> Change {
         let (space, value) = (DocumentSpace::RetainedMailbox, Some(store.0.to_string()));
-        Change::All(vec![self.put(id), Change::PutDocument { space, key: store_key(id), value }])
+        Change::All(vec![
+            Change::put(id, self),
+            Change::PutDocument { space, key: store_key(id), value },
+        ])
     }
 
     /// Returns the change that drops the record of a retained mailbox after it has been erased or
     /// reassigned. If a user with the same id is created earlier in the same atomic change, that
     /// user gets the mailbox.
     pub fn release(id: AccountId) -> Change {
-        Change::PutDocument {
-            space: DocumentSpace::RetainedMailbox,
-            key: id.0.as_bytes().to_vec(),
-            value: None,
-        }
+        Change::remove::<Self>(id)
     }
 
     /// Returns a name for display, which is never empty.
@@ -76,15 +74,12 @@ impl RetainedMailbox {
 impl Directory {
     /// Finds a retained mailbox by the id of its former account.
     pub fn retained_mailbox(&self, id: AccountId) -> Option<RetainedMailbox> {
-        serde_json::from_str(&self.document(DocumentSpace::RetainedMailbox, id.0.as_bytes())?).ok()
+        self.get(id)
     }
 
     /// Returns all retained mailboxes, sorted by id.
     pub fn retained_mailboxes(&self) -> Vec<(AccountId, RetainedMailbox)> {
-        let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
-            Some((AccountId(Uuid::from_slice(&key).ok()?), serde_json::from_str(&text).ok()?))
-        };
-        self.documents(DocumentSpace::RetainedMailbox, &[]).into_iter().filter_map(read).collect()
+        self.get_all()
     }
 
     pub(crate) fn retained_mailbox_store(&self, id: AccountId) -> Option<StoreId> {

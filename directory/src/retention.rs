@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AccountId, Change, Directory, DocumentSpace, DomainId};
+use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId};
 
 /// The scope of a [`RetentionPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,20 +50,20 @@ pub struct RetentionPolicy {
     pub folders: BTreeMap<String, u32>,
 }
 
+impl Document for RetentionPolicy {
+    const SPACE: DocumentSpace = DocumentSpace::Retention;
+    type Key = Uuid;
+}
+
 impl RetentionPolicy {
     /// The minimum cluster level for retention policies.
-    pub const LEVEL: u32 = 12;
+    pub const LEVEL: u32 = DocumentSpace::Retention.level();
     pub const DEFAULT_RECOVERY_DAYS: u32 = 30;
     pub const MAX_RECOVERY_DAYS: u32 = 365;
 
     /// Returns the change that stores this policy for `scope`.
     pub fn set(&self, scope: RetentionScope) -> Change {
-        let value = serde_json::to_string(self).ok().filter(|_| *self != Self::default());
-        Change::PutDocument {
-            space: DocumentSpace::Retention,
-            key: scope.key().as_bytes().to_vec(),
-            value,
-        }
+        Change::put_unless_default(scope.key(), self)
     }
 
     /// Returns this policy with its unset values taken from `inherited`.
@@ -89,8 +89,7 @@ impl RetentionPolicy {
 impl Directory {
     /// Returns the policy configured for exactly this scope, without inheritance.
     pub fn configured_retention(&self, scope: RetentionScope) -> RetentionPolicy {
-        let text = self.document(DocumentSpace::Retention, scope.key().as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        self.get(scope.key()).unwrap_or_default()
     }
 
     /// Returns the effective policy of a domain.

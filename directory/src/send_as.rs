@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, DocumentSpace};
+use crate::{AccountId, Change, Document, DocumentSpace};
 
 /// Defines who may send with a group's address. It is stored as a separate document so that the
 /// wire format of accounts does not change.
@@ -13,14 +13,14 @@ pub struct SendAs {
     pub members: bool,
 }
 
+impl Document for SendAs {
+    const SPACE: DocumentSpace = DocumentSpace::SendAs;
+    type Key = AccountId;
+}
+
 impl SendAs {
     /// Returns the change that grants or revokes the permission. Requires level 7.
     pub fn set(self, group: AccountId) -> Change {
-        let value = (self != Self::default()).then(|| serde_json::to_string(&self).ok()).flatten();
-        Change::PutDocument {
-            space: DocumentSpace::SendAs,
-            key: group.0.as_bytes().to_vec(),
-            value,
-        }
+        Change::put_unless_default(group, &self)
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Account, AccountId, Change, Directory, DocumentSpace, DomainId};
+use crate::{Account, AccountId, Change, Directory, Document, DocumentSpace, DomainId};
 
 /// The access that a share grants to another user's folder, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -20,6 +20,11 @@ pub enum ShareAccess {
     Write,
     /// Write access, and the right to share and rename the folder.
     Own,
+}
+
+impl Document for ShareAccess {
+    const SPACE: DocumentSpace = DocumentSpace::Share;
+    type Key = Vec<u8>;
 }
 
 /// A grant of access to one folder for a user or group. Each grant is a separate document, so
@@ -38,7 +43,7 @@ impl Share {
     /// The maximum number of grantees of one folder.
     pub const MAX: usize = 500;
     /// The minimum cluster level for shares.
-    pub const LEVEL: u32 = 10;
+    pub const LEVEL: u32 = DocumentSpace::Share.level();
     /// The folder id that stands for all folders of a mailbox. Real folder ids start at 1.
     pub const ALL: u64 = 0;
     /// The grantee that stands for the users of all domains.
@@ -56,8 +61,7 @@ impl Share {
         grantee: AccountId,
         access: Option<ShareAccess>,
     ) -> Change {
-        let value = access.and_then(|access| serde_json::to_string(&access).ok());
-        Change::PutDocument { space: DocumentSpace::Share, key: key(owner, folder, grantee), value }
+        Change::put_or_remove(key(owner, folder, grantee), access.as_ref())
     }
 
     /// Returns the change that sets whether `viewer` subscribes to a shared folder. With `None`,
@@ -74,11 +78,6 @@ impl Share {
             key: key(viewer, folder, owner),
             value,
         }
-    }
-
-    pub(crate) fn from_document(key: &[u8], text: &str) -> Option<Self> {
-        let (owner, folder, grantee) = parse_key(key)?;
-        Some(Self { owner, folder, grantee, access: serde_json::from_str(text).ok()? })
     }
 }
 
@@ -132,8 +131,11 @@ impl MailboxAccess {
 
 impl Directory {
     fn shares(&self, prefix: &[u8]) -> Vec<Share> {
-        let all = self.documents(DocumentSpace::Share, prefix);
-        all.iter().filter_map(|(key, text)| Share::from_document(key, text)).collect()
+        let share = |(key, access): (Vec<u8>, ShareAccess)| {
+            let (owner, folder, grantee) = parse_key(&key)?;
+            Some(Share { owner, folder, grantee, access })
+        };
+        self.get_prefixed(prefix).into_iter().filter_map(share).collect()
     }
 
     pub fn folder_shares(&self, owner: AccountId, folder: u64) -> Vec<Share> {

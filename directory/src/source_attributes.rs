@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, DocumentSpace, Sid};
+use crate::{AccountId, Change, Document, DocumentSpace, Sid};
 
 /// The mail attributes that the source defines for a mapped account. They are stored as a separate
 /// document so that the wire format of accounts does not change.
@@ -33,6 +33,11 @@ pub struct SourceAttributes {
     pub outranked: Vec<String>,
 }
 
+impl Document for SourceAttributes {
+    const SPACE: DocumentSpace = DocumentSpace::SourceAttributes;
+    type Key = AccountId;
+}
+
 /// Restrictions on who may send mail to an account. The default allows everyone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -48,6 +53,11 @@ pub struct SenderRestrictions {
     /// These users and the members of these groups may not send.
     #[serde(skip_serializing_if = "is_default")]
     pub never: Vec<AccountId>,
+}
+
+impl Document for SenderRestrictions {
+    const SPACE: DocumentSpace = DocumentSpace::SenderRestrictions;
+    type Key = AccountId;
 }
 
 /// The forwarding of an account's mail.
@@ -72,19 +82,10 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-fn put_document<T: Serialize + Default + PartialEq>(
-    space: DocumentSpace,
-    account: AccountId,
-    value: &T,
-) -> Change {
-    let text = (!is_default(value)).then(|| serde_json::to_string(value).ok()).flatten();
-    Change::PutDocument { space, key: account.0.as_bytes().to_vec(), value: text }
-}
-
 impl SourceAttributes {
     /// Returns the change that stores these attributes. Requires level 8.
     pub fn set(&self, account: AccountId) -> Change {
-        put_document(DocumentSpace::SourceAttributes, account, self)
+        Change::put_unless_default(account, self)
     }
 }
 
@@ -92,12 +93,7 @@ impl SenderRestrictions {
     /// Returns the change that overrides the source's restrictions, or reverts to them for `None`.
     /// Requires level 8.
     pub fn set(account: AccountId, restrictions: Option<&Self>) -> Change {
-        let value = restrictions.and_then(|restrictions| serde_json::to_string(restrictions).ok());
-        Change::PutDocument {
-            space: DocumentSpace::SenderRestrictions,
-            key: account.0.as_bytes().to_vec(),
-            value,
-        }
+        Change::put_or_remove(account, restrictions)
     }
 
     /// Returns whether everyone may send to the account.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Change, Directory, DocumentSpace, NetworkGroup};
+use crate::{Change, Directory, Document, DocumentSpace, NetworkGroup};
 
 const MINUTES_PER_DAY: u32 = 24 * 60;
 const MINUTES_PER_WEEK: u32 = 7 * MINUTES_PER_DAY;
@@ -17,6 +17,11 @@ pub struct TimeRange {
     /// The schedule, in the syntax of [`TimeSchedule::parse`].
     pub times: String,
     pub description: String,
+}
+
+impl Document for TimeRange {
+    const SPACE: DocumentSpace = DocumentSpace::Times;
+    type Key = String;
 }
 
 /// A wall-clock time with a resolution of one minute.
@@ -212,8 +217,7 @@ fn parse_date(text: &str) -> Option<(i32, u8, u8)> {
 impl TimeRange {
     /// Returns the change that creates, replaces or removes the named time range.
     pub fn set(name: &str, range: Option<&Self>) -> Change {
-        let value = range.and_then(|range| serde_json::to_string(range).ok());
-        Change::PutDocument { space: DocumentSpace::Times, key: key(name), value }
+        Change::put_or_remove(name.to_lowercase(), range)
     }
 
     pub fn is_valid_name(name: &str) -> bool {
@@ -221,21 +225,14 @@ impl TimeRange {
     }
 }
 
-fn key(name: &str) -> Vec<u8> {
-    name.to_lowercase().into_bytes()
-}
-
 impl Directory {
     pub fn time_range(&self, name: &str) -> Option<TimeRange> {
-        serde_json::from_str(&self.document(DocumentSpace::Times, &key(name))?).ok()
+        self.get(name.to_lowercase())
     }
 
     /// Returns all time ranges, sorted by name.
     pub fn time_ranges(&self) -> Vec<(String, TimeRange)> {
-        let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
-            Some((String::from_utf8(key).ok()?, serde_json::from_str(&text).ok()?))
-        };
-        self.documents(DocumentSpace::Times, &[]).into_iter().filter_map(read).collect()
+        self.get_all()
     }
 }
 

@@ -4,7 +4,9 @@
 use std::{net::IpAddr, sync::Arc};
 
 use ipnet::IpNet;
-use posthouse_directory::{AccountId, DocumentSpace, network_group_names, parse_networks};
+use posthouse_directory::{
+    AccountId, Document, DocumentSpace, network_group_names, parse_networks,
+};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -30,6 +32,11 @@ pub struct AccessRule {
     pub networks: Vec<String>,
     /// Whether the rule is temporarily disabled.
     pub disabled: bool,
+}
+
+impl Document for AccessRule {
+    const SPACE: DocumentSpace = DocumentSpace::AccessRule;
+    type Key = Uuid;
 }
 
 /// The maximum number of networks in one rule.

@@ -5,8 +5,8 @@
 use std::{net::IpAddr, sync::Arc};
 
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, ChangeError, DocumentSpace, Rights, network_group_names,
-    parse_networks,
+    Account, AccountId, Actor, Change, ChangeError, Document, DocumentSpace, Rights,
+    network_group_names, parse_networks,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, timeout};
@@ -58,6 +58,17 @@ pub struct StoredProxyGrant {
     limited: Option<ProxyGrant>,
 }
 
+impl Document for StoredProxyGrant {
+    const SPACE: DocumentSpace = DocumentSpace::Proxy;
+    type Key = AccountId;
+}
+
+impl From<StoredProxyGrant> for ProxyGrant {
+    fn from(StoredProxyGrant { networks, limited }: StoredProxyGrant) -> Self {
+        limited.unwrap_or(Self { networks, ..Self::default() })
+    }
+}
+
 const LIMITED_GRANT_MARKER: &str = "limited, see below";
 
 impl ProxyGrant {
@@ -82,11 +93,6 @@ impl ProxyGrant {
             (_, true) => Some(("domains", text())),
             _ => None,
         }
-    }
-
-    fn from_json(text: &str) -> Option<Self> {
-        let StoredProxyGrant { networks, limited } = serde_json::from_str(text).ok()?;
-        Some(limited.unwrap_or(Self { networks, ..Self::default() }))
     }
 
     fn to_json(&self) -> serde_json::Result<String> {
@@ -134,9 +140,7 @@ pub(crate) fn may_act_as(
     if delegates::is_delegate(ctx, account, target.id) {
         return true;
     }
-    let granted = |id: AccountId| {
-        ProxyGrant::from_json(&ctx.directory.document(DocumentSpace::Proxy, id.0.as_bytes())?)
-    };
+    let granted = |id: AccountId| ctx.directory.get::<StoredProxyGrant>(id).map(ProxyGrant::from);
     std::iter::once(account)
         .chain(ctx.directory.groups(account))
         .filter_map(granted)
@@ -240,11 +244,11 @@ async fn audit_proxy_login(
 
 /// Returns all proxy grants.
 pub(crate) fn list_grants(directory: &dyn DirectoryAccess) -> Vec<(AccountId, ProxyGrant)> {
-    let read = |(key, text): (Vec<u8>, Arc<str>)| {
-        let id = <[u8; 16]>::try_from(key).ok()?;
-        Some((AccountId(Uuid::from_bytes(id)), ProxyGrant::from_json(&text)?))
-    };
-    directory.documents(DocumentSpace::Proxy, &[]).into_iter().filter_map(read).collect()
+    directory
+        .get_all::<StoredProxyGrant>()
+        .into_iter()
+        .map(|(id, grant)| (id, grant.into()))
+        .collect()
 }
 
 /// Returns the change that stores a proxy grant, or revokes it if `grant` is `None`.

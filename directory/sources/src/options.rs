@@ -10,7 +10,7 @@ mod rules;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use posthouse_directory::{Directory, DocumentSpace, SourceId, SourceKind};
+use posthouse_directory::{Directory, Document, DocumentSpace, SourceId, SourceKind};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -59,6 +59,11 @@ pub struct SourceOptions {
     /// unreachable. 0 disables caching, and `None` uses the global setting
     /// [`posthouse_directory::key::CACHED_PASSWORDS_HOURS`].
     pub cached_passwords_hours: Option<u64>,
+}
+
+impl Document for SourceOptions {
+    const SPACE: DocumentSpace = DocumentSpace::SourceOptions;
+    type Key = SourceId;
 }
 
 /// The method by which users of a source change their passwords through Posthouse.

@@ -6,8 +6,7 @@ use crate::{AccountId, DeliveryTarget, DocumentSpace, MailLimitViolations, MailL
 impl Index {
     /// Returns the limits set directly on an account.
     pub(crate) fn own_mail_limits(&self, account: AccountId) -> MailLimits {
-        let text = self.document(DocumentSpace::MailLimits, account.0.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        self.get(account).unwrap_or_default()
     }
 
     /// Returns a user's effective limits, including those of direct and nested groups.

@@ -4,15 +4,14 @@ use posthouse_cluster::Timestamp;
 
 use super::Index;
 use crate::{
-    AccountId, AccountKindView, AccountStateView, AccountView, DocumentSpace, DomainId, SendAs,
+    AccountId, AccountKindView, AccountStateView, AccountView, DomainId, SendAs,
     claim::DomainLookup, name,
 };
 
 impl Index {
     /// Returns the Send As permission of a group.
     pub(crate) fn send_as(&self, group: AccountId) -> SendAs {
-        let text = self.document(DocumentSpace::SendAs, group.0.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        self.get(group).unwrap_or_default()
     }
 
     /// Returns `local` if it is a known address, and otherwise its longest known base without the

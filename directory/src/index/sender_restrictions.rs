@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::Index;
-use crate::{AccountId, DocumentSpace, SenderRestrictions, SourceAttributes};
+use crate::{AccountId, SenderRestrictions, SourceAttributes};
 
 impl Index {
     /// Returns the mail attributes that the account's source defines.
@@ -20,8 +20,7 @@ impl Index {
         &self,
         account: AccountId,
     ) -> Option<SenderRestrictions> {
-        let text = self.document(DocumentSpace::SenderRestrictions, account.0.as_bytes())?;
-        serde_json::from_str(&text).ok()
+        self.get(account)
     }
 
     /// Returns the effective restrictions: the administrator's, or else the source's.

@@ -34,8 +34,8 @@ impl SharingIndex {
         if space == DocumentSpace::Share
             && let Some((owner, folder, grantee)) = parse_key(key)
         {
-            match text.and_then(|text| Share::from_document(key, text)) {
-                Some(share) => self.shares.insert((grantee, owner, folder), share.access),
+            match text.and_then(|text| serde_json::from_str(text).ok()) {
+                Some(access) => self.shares.insert((grantee, owner, folder), access),
                 None => self.shares.remove(&(grantee, owner, folder)),
             };
         }
@@ -170,8 +170,7 @@ impl Index {
 
     /// Returns the resource's booking policy, or the default policy.
     pub(crate) fn booking_policy(&self, room: AccountId) -> BookingPolicy {
-        let text = self.document(DocumentSpace::Booking, room.0.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        self.get(room).unwrap_or_default()
     }
 
     /// See [`crate::Directory::may_book`].

@@ -448,9 +448,9 @@ fn domain_appearance_inherits_global_and_is_removed_with_domain() {
     fixture.ok(global.set(None));
     fixture.ok(own.set(Some(OTHER)));
     fixture.ok(Appearance::set_logo(Some(OTHER), Some("picture")));
-    let both = Appearance::effective(OTHER, |key| {
-        fixture.shared.index.read().document(DocumentSpace::Appearance, key)
-    });
+    let configured =
+        |scope| fixture.shared.index.read().get::<Appearance>(scope).unwrap_or_default();
+    let both = configured(Some(OTHER)).with_defaults(configured(None));
     let notice = global.notice.clone();
     assert_eq!(both, Appearance { notice, allow: allow(Some(true), Some(false)), ..own });
     fixture.ok(Change::RemoveDomain(OTHER));

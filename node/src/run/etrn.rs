@@ -18,7 +18,7 @@ const POLL_LEASE_SPACE: &str = "pickup";
 pub(super) async fn run(parts: NodeState, mail: Arc<posthouse_mta::Mta>, stop: CancellationToken) {
     let mut job = Job::every(CHECK_INTERVAL, &parts.env).stop_between_runs(stop);
     while job.next_run().await {
-        for (id, poll) in parts.directory.etrn_servers() {
+        for (id, poll) in parts.directory.get_all::<EtrnServer>() {
             if is_active_now(&parts, &poll) && try_acquire_lease(&parts, id, &poll).await {
                 send_etrn(&mail, poll).await;
             }

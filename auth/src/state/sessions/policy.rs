@@ -3,7 +3,7 @@
 use std::{net::IpAddr, time::Duration};
 
 use ipnet::IpNet;
-use posthouse_directory::{Appearance, DocumentSpace, DomainId, key};
+use posthouse_directory::{Appearance, DomainId, key};
 use serde::{Deserialize, Serialize};
 
 use crate::directory_access::DirectoryAccess;
@@ -66,8 +66,8 @@ impl SessionTimeouts {
         domain: DomainId,
         computer: DeviceKind,
     ) -> Self {
-        let own =
-            Appearance::effective(domain, |key| directory.document(DocumentSpace::Appearance, key));
+        let configured = |scope| directory.get::<Appearance>(scope).unwrap_or_default();
+        let own = configured(Some(domain)).with_defaults(configured(None));
         let length =
             directory.integer(key::WEB_SESSION).min(own.session_seconds.unwrap_or(u64::MAX));
         let public = (computer == DeviceKind::Public).then_some(PUBLIC_IDLE_TIMEOUT_SECS);

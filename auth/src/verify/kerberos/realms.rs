@@ -12,7 +12,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_directory::{DocumentSpace, SourceKind, SourceSpec};
+use posthouse_directory::{SourceKind, SourceSpec};
 use posthouse_sources::{SourceOptions, join};
 
 use crate::directory_access::DirectoryAccess;
@@ -79,9 +79,7 @@ impl RealmConfig {
     /// briefly.
     pub(crate) fn update(&self, directory: &dyn DirectoryAccess) {
         let of = |spec: &Arc<SourceSpec>| {
-            let options = directory.document(DocumentSpace::SourceOptions, spec.id.0.as_bytes());
-            let options =
-                options.and_then(|text| serde_json::from_str::<SourceOptions>(&text).ok());
+            let options = directory.get::<SourceOptions>(spec.id);
             let realm = options.unwrap_or_default().realm_for(&spec.directory_domain);
             let hosts = join::configured_hosts(spec);
             (spec.kind != SourceKind::Ldap && !hosts.is_empty()).then_some((realm, hosts))

@@ -2,6 +2,7 @@
 //! [`posthouse_directory::Space::MachineAccount`].
 
 use posthouse_cluster::Timestamp;
+use posthouse_directory::{Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -41,6 +42,11 @@ pub struct Machine {
     pub previous: Vec<MachineKey>,
     /// The time of the join, in milliseconds since the Unix epoch.
     pub joined: u64,
+}
+
+impl Document for Machine {
+    const SPACE: DocumentSpace = DocumentSpace::MachineAccount;
+    type Key = posthouse_directory::SourceId;
 }
 
 /// A password of a machine account.

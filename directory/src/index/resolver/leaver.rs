@@ -10,8 +10,8 @@ use uuid::Uuid;
 
 use super::{PathFlags, Resolver};
 use crate::{
-    AccountId, AccountView, DeliveryTarget, DocumentSpace, DomainId, Forward, ForwardTo,
-    LeaverMail, LeaverPolicy, QueuedRecipientFlags, Resolution,
+    AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, LeaverMail, LeaverPolicy,
+    QueuedRecipientFlags, Resolution,
     claim::{DomainLookup, ParsedAddress, parse_address},
     index::Index,
     name,
@@ -23,8 +23,7 @@ const MAX_FORWARDS: usize = 8;
 impl Index {
     /// Returns the leaver policy of a domain.
     pub(crate) fn leaver_policy(&self, domain: DomainId) -> LeaverPolicy {
-        let text = self.document(DocumentSpace::LeaverPolicy, domain.0.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        self.get(domain).unwrap_or_default()
     }
 
     /// Returns whether mail already accepted for a mailbox stays there even though new mail for its
@@ -37,8 +36,7 @@ impl Index {
 
     /// Returns the user's override of the domain's leaver policy.
     pub(crate) fn leaver_mail(&self, account: AccountId) -> Option<LeaverMail> {
-        let text = self.document(DocumentSpace::LeaverPolicy, account.0.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok())
+        self.get(account)
     }
 
     /// Resolves mail that was accepted for the mailbox of the user with this address. Aliases were

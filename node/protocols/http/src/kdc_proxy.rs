@@ -20,7 +20,7 @@ use posthouse_auth::{
     ConnectionLimiter, KdcRequest, KdcService, MAX_KDC_MESSAGE, client_network, encode_kdc_reply,
 };
 use posthouse_cluster::{Environment, Timestamp};
-use posthouse_directory::{Directory, DocumentSpace, SourceSpec, key};
+use posthouse_directory::{Directory, SourceSpec, key};
 use posthouse_sources::{SourceOptions, send_to_kdc};
 
 use crate::Peer;
@@ -148,8 +148,7 @@ impl KdcProxy {
 
     /// Returns the realm configured for a source, or else its domain name.
     fn realm(&self, source: &SourceSpec) -> String {
-        let given = self.directory.document(DocumentSpace::SourceOptions, source.id.0.as_bytes());
-        let given: Option<SourceOptions> = given.and_then(|text| serde_json::from_str(&text).ok());
+        let given = self.directory.get::<SourceOptions>(source.id);
         match given.map(|options| options.realm.trim().to_owned()) {
             Some(realm) if !realm.is_empty() => realm,
             _ => source.directory_domain.trim_end_matches('.').to_owned(),

@@ -2,7 +2,7 @@
 //! mailboxes.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Change, Directory, DocumentSpace};
+use posthouse_directory::{AccountId, Change, Directory, Document, DocumentSpace};
 use posthouse_store::ArchiveEnvelope;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -27,6 +27,11 @@ pub struct Hold {
     pub at: u64,
 }
 
+impl Document for Hold {
+    const SPACE: DocumentSpace = DocumentSpace::Hold;
+    type Key = Uuid;
+}
+
 impl Hold {
     /// Returns whether the time range includes `at`.
     pub fn covers_time(&self, at: Timestamp) -> bool {
@@ -49,8 +54,7 @@ impl Hold {
 
     /// Returns the change that places a hold, or releases it for `None`.
     pub fn set(id: Uuid, hold: Option<&Self>) -> Change {
-        let value = hold.and_then(|hold| serde_json::to_string(hold).ok());
-        Change::PutDocument { space: DocumentSpace::Hold, key: id.as_bytes().to_vec(), value }
+        Change::put_or_remove(id, hold)
     }
 }
 

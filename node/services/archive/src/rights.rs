@@ -1,6 +1,6 @@
 //! The right to search the archive, which no other right implies.
 
-use posthouse_directory::{AccountId, Actor, Change, Directory, DocumentSpace};
+use posthouse_directory::{AccountId, Actor, Change, Directory, Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -13,32 +13,25 @@ pub struct SearchRight {
     pub domains: Option<Vec<Uuid>>,
 }
 
+impl Document for SearchRight {
+    const SPACE: DocumentSpace = DocumentSpace::ArchiveRight;
+    type Key = AccountId;
+}
+
 impl SearchRight {
     /// Returns an account's right, if it has one.
     pub fn for_account(directory: &Directory, account: AccountId) -> Option<Self> {
-        serde_json::from_str(
-            &directory.document(DocumentSpace::ArchiveRight, account.0.as_bytes())?,
-        )
-        .ok()
+        directory.get(account)
     }
 
     /// Returns all accounts that have the right.
     pub fn all(directory: &Directory) -> Vec<(AccountId, Self)> {
-        let all = directory.documents(DocumentSpace::ArchiveRight, &[]).into_iter();
-        all.filter_map(|(key, text)| {
-            Some((AccountId(Uuid::from_slice(&key).ok()?), serde_json::from_str(&text).ok()?))
-        })
-        .collect()
+        directory.get_all()
     }
 
     /// Returns the change that grants the right, or revokes it for `None`.
     pub fn set(account: AccountId, right: Option<&Self>) -> Change {
-        let value = right.and_then(|right| serde_json::to_string(right).ok());
-        Change::PutDocument {
-            space: DocumentSpace::ArchiveRight,
-            key: account.0.as_bytes().to_vec(),
-            value,
-        }
+        Change::put_or_remove(account, right)
     }
 }
 

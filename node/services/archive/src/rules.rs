@@ -1,6 +1,6 @@
 //! The rules for which mail is archived, and for how long.
 
-use posthouse_directory::{Change, Directory, DocumentSpace};
+use posthouse_directory::{Change, Directory, Document, DocumentSpace};
 use posthouse_store::{ArchiveEnvelope, Direction};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -15,6 +15,11 @@ pub struct ArchivePolicy {
     pub scopes: Vec<DomainScope>,
     /// The retention periods.
     pub retention: Vec<ArchiveRetentionRule>,
+}
+
+impl Document for ArchivePolicy {
+    const SPACE: DocumentSpace = DocumentSpace::Archive;
+    type Key = Uuid;
 }
 
 /// The mail that is archived for a domain.
@@ -63,8 +68,7 @@ impl ArchivePolicy {
 
     /// Returns the change that stores these rules.
     pub fn set(&self) -> Change {
-        let value = serde_json::to_string(self).ok();
-        Change::PutDocument { space: DocumentSpace::Archive, key: RULES_KEY.to_vec(), value }
+        Change::put(Uuid::nil(), self)
     }
 
     pub(crate) fn includes(&self, (domain, direction): (Option<Uuid>, Direction)) -> bool {

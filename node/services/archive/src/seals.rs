@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_directory::{Actor, Change, Directory, DocumentSpace};
+use posthouse_directory::{Actor, Change, Directory, Document, DocumentSpace};
 use posthouse_store::{ArchiveChange, ChainGap, MailboxId, Volume};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -36,6 +36,11 @@ pub struct SealState {
     pub problem: String,
 }
 
+impl Document for SealState {
+    const SPACE: DocumentSpace = DocumentSpace::Archive;
+    type Key = Uuid;
+}
+
 /// Returns the hash that identifies an erasure in [`SealState::announced`].
 pub(crate) fn erasure_hash(gaps: &[ChainGap]) -> String {
     let mut hasher = blake3::Hasher::new();
@@ -47,8 +52,7 @@ pub(crate) fn erasure_hash(gaps: &[ChainGap]) -> String {
 
 impl SealState {
     pub fn load(directory: &Directory, volume: MailboxId) -> Self {
-        let text = directory.document(DocumentSpace::Archive, volume.0.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        directory.get(volume.0).unwrap_or_default()
     }
 
     /// Returns the state of every volume that has one, including volumes that no store holds.
@@ -67,10 +71,8 @@ impl Archive {
         state: &SealState,
         what: &str,
     ) -> Result<()> {
-        let (key, value) = (volume.0.as_bytes().to_vec(), serde_json::to_string(state).ok());
         let line = format!("volume {} of {}: {what}", volume.0.simple(), volume.month());
-        let put = Change::PutDocument { space: DocumentSpace::Archive, key, value };
-        let both = Change::All(vec![put, Change::Audit(line)]);
+        let both = Change::All(vec![Change::put(volume.0, state), Change::Audit(line)]);
         Ok(self.directory.change(Actor::System("archive".into()), both).await?)
     }
 

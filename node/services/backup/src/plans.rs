@@ -8,7 +8,7 @@ use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Environment, Timestamp};
-use posthouse_directory::{Actor, Change, Directory, DocumentSpace};
+use posthouse_directory::{Actor, Change, Directory, Document, DocumentSpace};
 use posthouse_remote_storage::{RemoteStorage, StorageLocation};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -53,6 +53,11 @@ pub struct BackupPlan {
     pub(crate) placed: Timestamp,
 }
 
+impl Document for BackupPlan {
+    const SPACE: DocumentSpace = DocumentSpace::BackupPlan;
+    type Key = Uuid;
+}
+
 /// Opens the backup target at a location, given its secret.
 pub(crate) type TargetOpener =
     Arc<dyn Fn(&StorageLocation, &str) -> Result<Arc<dyn RemoteStorage>> + Send + Sync>;
@@ -90,17 +95,15 @@ impl BackupPlans {
     }
 
     pub(crate) fn all(&self) -> Vec<BackupPlan> {
-        let all = self.directory.documents(DocumentSpace::BackupPlan, &[]);
-        let mut all: Vec<BackupPlan> =
-            all.iter().filter_map(|one| serde_json::from_str(&one.1).ok()).collect();
+        let mut all: Vec<_> =
+            self.directory.get_all::<BackupPlan>().into_iter().map(|(_, plan)| plan).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));
         self.repositories.lock().retain(|id, _| all.iter().any(|plan| plan.id == *id));
         all
     }
 
     pub(crate) fn plan(&self, id: Uuid) -> Result<BackupPlan> {
-        let text = self.directory.document(DocumentSpace::BackupPlan, id.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok()).ok_or(BackupError::NotFound("plan"))
+        self.directory.get(id).ok_or(BackupError::NotFound("plan"))
     }
 
     /// Returns all plans, sorted by name.

@@ -1,6 +1,6 @@
 //! The configuration of a migration: its sources, its users and the cutover stage of each user.
 
-use posthouse_directory::{AccountId, Directory, DocumentSpace};
+use posthouse_directory::{AccountId, Directory, Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -128,6 +128,11 @@ pub struct StoredPlan {
     pub store: u64,
 }
 
+impl Document for StoredPlan {
+    const SPACE: DocumentSpace = DocumentSpace::Migration;
+    type Key = Uuid;
+}
+
 /// A migration user as the directory stores it, keyed by the migration id followed by the account
 /// id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,33 +151,31 @@ pub struct StoredUser {
     pub since: u64,
 }
 
+impl Document for StoredUser {
+    const SPACE: DocumentSpace = DocumentSpace::Migration;
+    type Key = (Uuid, Uuid);
+}
+
 pub(crate) fn key(plan: Uuid, account: Uuid) -> Vec<u8> {
     [plan.into_bytes(), account.into_bytes()].concat()
 }
 
 pub(crate) fn stored_plan(directory: &Directory, plan: Uuid) -> Option<StoredPlan> {
-    serde_json::from_str(&directory.document(DocumentSpace::Migration, plan.as_bytes())?).ok()
+    directory.get(plan)
 }
 
 pub(crate) fn stored_plans(directory: &Directory) -> Vec<(Uuid, StoredPlan)> {
-    let all = directory.documents(DocumentSpace::Migration, &[]).into_iter();
-    all.filter_map(|(key, text)| {
-        Some((Uuid::from_slice(&key).ok()?, serde_json::from_str(&text).ok()?))
-    })
-    .collect()
+    directory.get_all()
 }
 
 pub(crate) fn stored_user(directory: &Directory, plan: Uuid, account: Uuid) -> Option<StoredUser> {
-    serde_json::from_str(&directory.document(DocumentSpace::Migration, &key(plan, account))?).ok()
+    directory.get((plan, account))
 }
 
 /// Returns all users of a migration, including those whose account has been deleted.
 pub(crate) fn stored_users(directory: &Directory, plan: Uuid) -> Vec<(Uuid, StoredUser)> {
-    let all = directory.documents(DocumentSpace::Migration, plan.as_bytes()).into_iter();
-    all.filter_map(|(key, text)| {
-        Some((Uuid::from_slice(key.get(16..)?).ok()?, serde_json::from_str(&text).ok()?))
-    })
-    .collect()
+    let all = directory.get_prefixed::<StoredUser>(plan.as_bytes()).into_iter();
+    all.map(|((_, account), user)| (account, user)).collect()
 }
 
 /// Returns the cutover stage of a user in a migration.

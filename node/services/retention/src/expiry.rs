@@ -11,9 +11,7 @@ use std::time::Duration;
 
 use posthouse_archive::MailboxHolds;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{
-    Account, Actor, Change, Directory, DocumentSpace, RetentionPolicy, RetentionScope,
-};
+use posthouse_directory::{Account, Actor, Change, Directory, RetentionPolicy, RetentionScope};
 use posthouse_store::{
     Folder, ItemParts, MailboxId, RecoverableChange, Refusal, Request, Response, Stores, Uid,
     UidSet,
@@ -83,11 +81,12 @@ impl ExpiryRunner<'_> {
 
     /// Returns whether a run is due and at least one rule expires mail.
     pub fn is_due(&self) -> bool {
-        let has_rule = |(_, text): (Vec<u8>, std::sync::Arc<str>)| {
-            serde_json::from_str(&text).is_ok_and(|rules: RetentionPolicy| expires_mail(&rules))
-        };
         self.last_run().at.abs_diff(self.now.0) >= RUN_INTERVAL_MS
-            && self.directory.documents(DocumentSpace::Retention, &[]).into_iter().any(has_rule)
+            && self
+                .directory
+                .get_all::<RetentionPolicy>()
+                .iter()
+                .any(|(_, rules)| expires_mail(rules))
     }
 
     fn save_run(&self, run: &ExpiryRun) -> Change {

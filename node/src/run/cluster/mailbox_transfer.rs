@@ -57,9 +57,7 @@ impl Cluster {
         let Some(name) = account.as_ref().map(|one| one.name.clone()).or_else(retained) else {
             // The mailbox was erased just as the transfer was recorded. If this cleanup fails, the
             // next pass retries it.
-            let key = id.0.as_bytes().to_vec();
-            let gone =
-                Change::PutDocument { space: DocumentSpace::MailboxTransfer, key, value: None };
+            let gone = Change::remove::<MailboxTransfer>(id);
             let _ = self.parts.directory.change(actor(), gone).await;
             return;
         };

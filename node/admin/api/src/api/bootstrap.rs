@@ -8,7 +8,7 @@ use axum::{
     http::{HeaderMap, Uri},
 };
 use posthouse_auth::DeviceKind;
-use posthouse_directory::{Appearance, DocumentSpace, key};
+use posthouse_directory::{Appearance, Preferences, key};
 use posthouse_http::{Peer, headers};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -51,16 +51,12 @@ impl BootstrapData {
             Some(domain) => directory.appearance(domain),
             None => directory.configured_appearance(None),
         };
-        let stored = user.and_then(|(one, _)| {
-            directory.document(DocumentSpace::Preferences, one.id.0.as_bytes())
-        });
+        let stored = user.and_then(|(one, _)| directory.get::<Preferences>(one.id));
         Self {
             release: caller.map(|_| context.version.clone()).unwrap_or_default(),
             appearance: appearance_json(context, &appearance, user.map(|(_, computer)| computer)),
             session: caller.map(|caller| session::view(context, caller)),
-            preferences: stored
-                .and_then(|text| serde_json::from_str(&text).ok())
-                .unwrap_or_default(),
+            preferences: stored.map(|stored| stored.0.into()).unwrap_or_default(),
             tickets: negotiate::is_offered(context, peer),
         }
     }

@@ -455,9 +455,8 @@ impl AccessRuleView {
 /// Returns the access rules that apply to a group, each with its group. Rules that cannot be parsed
 /// are skipped.
 pub(super) fn group_access_rules(context: &HttpContext) -> Vec<(AccessRule, AccountId)> {
-    let documents = context.directory.documents(DocumentSpace::AccessRule, &[]).into_iter();
-    let rules = documents.filter_map(|(_, text)| serde_json::from_str::<AccessRule>(&text).ok());
-    rules.filter_map(|rule| Some((rule.clone(), AccountId(rule.group?)))).collect()
+    let rules = context.directory.get_all::<AccessRule>().into_iter();
+    rules.filter_map(|(_, rule)| Some((rule.clone(), AccountId(rule.group?)))).collect()
 }
 
 /// Lists access rules.

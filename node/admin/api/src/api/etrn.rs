@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_types::RelayTest;
-use posthouse_directory::{EtrnServer, name};
+use posthouse_directory::{Change, EtrnServer, name};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -113,14 +113,17 @@ async fn put(
     id: Uuid,
     input: EtrnServerInput,
 ) -> Result<Json<EtrnServerView>, Problem> {
-    let etrn = input.validate(context, context.directory.etrn_server(id))?;
+    let etrn = input.validate(context, context.directory.get::<EtrnServer>(id))?;
     let text = format!("mail of {} waits at {}", etrn.domains.join(", "), etrn.server.host);
-    apply_audited(context, caller, EtrnServer::set(id, Some(&etrn)), text).await?;
+    apply_audited(context, caller, Change::put(id, &etrn), text).await?;
     Ok(Json(view((id, etrn))))
 }
 
 fn find(context: &HttpContext, id: Uuid) -> Result<EtrnServer, Problem> {
-    context.directory.etrn_server(id).ok_or_else(|| Problem::not_found("server where mail waits"))
+    context
+        .directory
+        .get::<EtrnServer>(id)
+        .ok_or_else(|| Problem::not_found("server where mail waits"))
 }
 
 /// Lists the servers that are polled with ETRN.
@@ -128,7 +131,7 @@ fn find(context: &HttpContext, id: Uuid) -> Result<EtrnServer, Problem> {
 pub(crate) async fn list_etrn_servers(
     State(context): State<Arc<HttpContext>>,
 ) -> Json<Vec<EtrnServerView>> {
-    Json(context.directory.etrn_servers().into_iter().map(view).collect())
+    Json(context.directory.get_all::<EtrnServer>().into_iter().map(view).collect())
 }
 
 /// Adds a server to poll regularly with ETRN.
@@ -165,7 +168,7 @@ pub(crate) async fn remove_etrn_server(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let text = format!("{} is not asked for mail any more", find(&context, id)?.server.host);
-    apply_audited(&context, caller, EtrnServer::set(id, None), text).await?;
+    apply_audited(&context, caller, Change::remove::<EtrnServer>(id), text).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

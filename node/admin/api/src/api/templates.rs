@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{AccountId, Change, DocumentSpace, name, new_id};
+use posthouse_directory::{AccountId, Change, Document, DocumentSpace, name, new_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -41,6 +41,11 @@ pub struct Template {
     /// Patterns for additional addresses, which can contain `{name}`, `{given}` and `{surname}`,
     /// such as `{given}.{surname}`. A pattern is skipped if the user lacks one of its parts.
     pub(crate) addresses: Vec<String>,
+}
+
+impl Document for Template {
+    const SPACE: DocumentSpace = DocumentSpace::Template;
+    type Key = Uuid;
 }
 
 /// A template with its id.
@@ -85,9 +90,7 @@ impl Template {
 
     /// Loads a stored template.
     pub(crate) fn find(context: &HttpContext, id: Uuid) -> Result<Self, Problem> {
-        let text = context.directory.document(DocumentSpace::Template, id.as_bytes());
-        text.and_then(|text| serde_json::from_str(&text).ok())
-            .ok_or_else(|| Problem::not_found("template").field("template"))
+        context.directory.get(id).ok_or_else(|| Problem::not_found("template").field("template"))
     }
 
     /// Expands the address patterns for a user.
@@ -124,10 +127,7 @@ async fn put(
     id: Uuid,
     template: Option<&Template>,
 ) -> Result<(), Problem> {
-    let value = template.map(|template| serde_json::to_string(template).unwrap_or_default());
-    let change =
-        Change::PutDocument { space: DocumentSpace::Template, key: id.as_bytes().to_vec(), value };
-    context.directory.change(caller.actor.clone(), change).await?;
+    context.directory.change(caller.actor.clone(), Change::put_or_remove(id, template)).await?;
     Ok(())
 }
 
@@ -136,12 +136,9 @@ async fn put(
 pub(crate) async fn list_templates(
     State(context): State<Arc<HttpContext>>,
 ) -> Json<Vec<TemplateView>> {
-    let documents = context.directory.documents(DocumentSpace::Template, &[]);
-    let view = |(key, text): (Vec<u8>, Arc<str>)| {
-        let id = Uuid::from_slice(&key).ok()?;
-        Some(TemplateView::new(&context, id, serde_json::from_str(&text).ok()?))
-    };
-    let mut found: Vec<_> = documents.into_iter().filter_map(view).collect();
+    let all = context.directory.get_all::<Template>().into_iter();
+    let mut found: Vec<_> =
+        all.map(|(id, template)| TemplateView::new(&context, id, template)).collect();
     found.sort_by(|a, b| a.template.name.cmp(&b.template.name));
     Json(found)
 }

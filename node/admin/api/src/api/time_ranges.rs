@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{TimeRange, TimeSchedule};
+use posthouse_directory::{EtrnServer, TimeRange, TimeSchedule};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -43,7 +43,7 @@ pub(crate) struct TimesInput {
 }
 
 fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
-    let uses = context.directory.etrn_servers().into_iter();
+    let uses = context.directory.get_all::<EtrnServer>().into_iter();
     let uses = uses.filter(|(_, etrn)| etrn.during.to_lowercase() == name.to_lowercase());
     let used_by = uses.map(|(_, etrn)| format!("mail waits at {}", etrn.server.host)).collect();
     TimesView { name, times: range.times, description: range.description, used_by }

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use posthouse_directory::{self as directory, AccountId, Change, Directory, DocumentSpace};
+use posthouse_directory::{
+    self as directory, AccountId, Change, Directory, Document, DocumentSpace,
+};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -35,12 +37,18 @@ fn document_key(viewer: &Viewer, id: &str) -> Option<Vec<u8>> {
     Some([viewer.id().0.into_bytes(), number.into_bytes()].concat())
 }
 
+/// The stored properties of an identity, keyed by the account id and the identity id.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct StoredIdentity(Object);
+
+impl Document for StoredIdentity {
+    const SPACE: DocumentSpace = DocumentSpace::Identity;
+    type Key = (Uuid, Uuid);
+}
+
 fn documents(directory: &Directory, viewer: &Viewer) -> BTreeMap<String, Object> {
-    let all = directory.documents(DocumentSpace::Identity, viewer.id().0.as_bytes());
-    let read = all.iter().filter_map(|(key, text)| {
-        Some((id_of(Uuid::from_slice(key.get(16..)?).ok()?), serde_json::from_str(text).ok()?))
-    });
-    read.collect()
+    let all = directory.get_prefixed::<StoredIdentity>(viewer.id().0.as_bytes());
+    all.into_iter().map(|((_, id), identity)| (id_of(id), identity.0)).collect()
 }
 
 /// Returns the account whose name is shown with `address`, or `None` if the user may not send from

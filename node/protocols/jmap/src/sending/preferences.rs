@@ -1,6 +1,6 @@
 //! A user's web UI preferences: a singleton record whose properties the client defines.
 
-use posthouse_directory::{Change, DocumentSpace};
+use posthouse_directory::{Change, DocumentSpace, Preferences};
 use serde_json::{Value, json};
 
 use super::{SINGLETON, change_directory, singleton_error, state_of};
@@ -13,8 +13,7 @@ use crate::{
 const MAX_JSON_SIZE: usize = 64 << 10;
 
 fn load(context: &JmapContext, viewer: &Viewer) -> Object {
-    let text = context.directory.document(DocumentSpace::Preferences, viewer.id().0.as_bytes());
-    text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    context.directory.get::<Preferences>(viewer.id()).unwrap_or_default().0
 }
 
 pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {

@@ -1,6 +1,6 @@
 //! SieveScript methods (RFC 9661). They manage the same scripts as ManageSieve.
 
-use posthouse_directory::{Change, DocumentSpace};
+use posthouse_directory::{Change, Document, DocumentSpace};
 use posthouse_filter::rules::{
     MAX_SCRIPT_SIZE, MAX_SCRIPTS, SieveScript, StoredScript, policy_violation,
 };
@@ -30,6 +30,11 @@ pub struct ScriptDocument {
     id: String,
 }
 
+impl Document for ScriptDocument {
+    const SPACE: DocumentSpace = DocumentSpace::SieveScript;
+    type Key = Vec<u8>;
+}
+
 impl ScriptDocument {
     fn blob_id(&self) -> String {
         format!("s{}", blake3::hash(self.script.text.as_bytes()).to_hex())
@@ -50,10 +55,8 @@ impl ScriptDocument {
 }
 
 fn load_scripts(context: &JmapContext, viewer: &Viewer) -> Vec<ScriptDocument> {
-    let documents =
-        context.directory.documents(DocumentSpace::SieveScript, viewer.id().0.as_bytes());
-    let mut all: Vec<ScriptDocument> =
-        documents.iter().filter_map(|(_, text)| serde_json::from_str(text).ok()).collect();
+    let documents = context.directory.get_prefixed::<ScriptDocument>(viewer.id().0.as_bytes());
+    let mut all: Vec<_> = documents.into_iter().map(|(_, script)| script).collect();
     all.sort_by(|one, other| one.script.name.cmp(&other.script.name));
     let assigned: Vec<String> = all.iter().map(|one| one.id.clone()).collect();
     for one in all.iter_mut().filter(|one| one.id.is_empty()) {

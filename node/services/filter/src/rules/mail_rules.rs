@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use posthouse_directory::{Change, Directory, DocumentSpace};
+use posthouse_directory::{Change, Directory, Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -199,20 +199,24 @@ impl ActiveMailRules {
     }
 }
 
+/// The stored list of mail rules. Its key is the nil UUID.
+#[derive(Default, Serialize, Deserialize)]
+struct StoredMailRules(Vec<MailRule>);
+
+impl Document for StoredMailRules {
+    const SPACE: DocumentSpace = DocumentSpace::MailRules;
+    type Key = Uuid;
+}
+
 /// Returns the administrator's mail rules.
 pub fn mail_rules(directory: &Directory) -> Vec<MailRule> {
-    let text = directory.document(DocumentSpace::MailRules, Uuid::nil().as_bytes());
-    text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    directory.get::<StoredMailRules>(Uuid::nil()).unwrap_or_default().0
 }
 
 /// Returns the directory change that replaces the mail rules.
 pub fn set_mail_rules(rules: &[MailRule]) -> Change {
-    let value = serde_json::to_string(rules).ok().filter(|_| !rules.is_empty());
-    Change::PutDocument {
-        space: DocumentSpace::MailRules,
-        key: Uuid::nil().as_bytes().to_vec(),
-        value,
-    }
+    let stored = (!rules.is_empty()).then(|| StoredMailRules(rules.to_vec()));
+    Change::put_or_remove(Uuid::nil(), stored.as_ref())
 }
 
 #[cfg(test)]

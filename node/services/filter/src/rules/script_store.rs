@@ -1,6 +1,6 @@
 //! Sieve scripts in the directory. Each owner can have several, of which at most one is active.
 
-use posthouse_directory::{AccountId, Change, Directory, DocumentSpace};
+use posthouse_directory::{AccountId, Change, Directory, Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -22,6 +22,11 @@ pub struct StoredScript {
     pub active: bool,
 }
 
+impl Document for StoredScript {
+    const SPACE: DocumentSpace = DocumentSpace::SieveScript;
+    type Key = Vec<u8>;
+}
+
 impl StoredScript {
     pub fn is_valid_name(name: &str) -> bool {
         (1..=MAX_NAME).contains(&name.len()) && !name.chars().any(char::is_control)
@@ -34,31 +39,20 @@ impl StoredScript {
 
     /// Returns the directory change that stores the script.
     pub fn put(&self, owner: Uuid) -> Change {
-        let value = serde_json::to_string(self).ok();
-        Change::PutDocument {
-            space: DocumentSpace::SieveScript,
-            key: Self::key(owner, &self.name),
-            value,
-        }
+        Change::put(Self::key(owner, &self.name), self)
     }
 
     /// Returns the directory change that deletes the script.
     pub fn remove(&self, owner: Uuid) -> Change {
-        Change::PutDocument {
-            space: DocumentSpace::SieveScript,
-            key: Self::key(owner, &self.name),
-            value: None,
-        }
+        Change::remove::<Self>(Self::key(owner, &self.name))
     }
 }
 
 /// Returns the scripts of an account or a domain, or the administrator's for the nil UUID, sorted
 /// by name.
 pub fn scripts(directory: &Directory, owner: Uuid) -> Vec<StoredScript> {
-    let documents = directory.documents(DocumentSpace::SieveScript, owner.as_bytes());
-    let read =
-        documents.iter().filter_map(|(_, text)| serde_json::from_str::<StoredScript>(text).ok());
-    let mut scripts: Vec<StoredScript> = read.collect();
+    let stored = directory.get_prefixed::<StoredScript>(owner.as_bytes());
+    let mut scripts: Vec<_> = stored.into_iter().map(|(_, script)| script).collect();
     scripts.sort_by(|a, b| a.name.cmp(&b.name));
     scripts
 }

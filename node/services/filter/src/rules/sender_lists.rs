@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use posthouse_directory::{Change, Directory, DocumentSpace, name, parse_networks};
+use posthouse_directory::{Change, Directory, Document, DocumentSpace, name, parse_networks};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -22,6 +22,11 @@ pub struct SenderList {
     pub allow: Vec<String>,
     /// Senders whose mail is never accepted.
     pub block: Vec<String>,
+}
+
+impl Document for SenderList {
+    const SPACE: DocumentSpace = DocumentSpace::SenderList;
+    type Key = Uuid;
 }
 
 /// The list on which a sender was found.
@@ -164,8 +169,7 @@ fn is_within_domain(host: &str, domain: &str) -> bool {
 
 /// Returns the sender list of an account or a domain, or the global list for the nil UUID.
 pub fn sender_list(directory: &Directory, owner: Uuid) -> SenderList {
-    let text = directory.document(DocumentSpace::SenderList, owner.as_bytes());
-    text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    directory.get(owner).unwrap_or_default()
 }
 
 /// Returns the same list as [`sender_list`], with network groups expanded to their networks.
@@ -179,8 +183,7 @@ pub fn resolved_sender_list(directory: &Directory, owner: Uuid) -> SenderList {
 
 /// Returns the directory change that replaces the owner's sender list.
 pub fn set_sender_list(owner: Uuid, list: &SenderList) -> Change {
-    let value = serde_json::to_string(list).ok().filter(|_| *list != SenderList::default());
-    Change::PutDocument { space: DocumentSpace::SenderList, key: owner.as_bytes().to_vec(), value }
+    Change::put_unless_default(owner, list)
 }
 
 #[cfg(test)]

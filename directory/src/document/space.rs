@@ -1,0 +1,151 @@
+//! The table of document spaces.
+
+use serde::{Deserialize, Serialize};
+
+/// The object whose id starts the keys of a space. Removing the object removes its documents.
+enum RemovedWith {
+    Account,
+    Source,
+    Nothing,
+}
+
+macro_rules! document_spaces {
+    ($($(#[$doc:meta])* $name:ident: $key:literal, $label:literal, $level:literal, $owner:ident;)*) => {
+        /// The namespace of a document.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        pub enum DocumentSpace {
+            $($(#[$doc])* $name,)*
+        }
+
+        impl DocumentSpace {
+            pub const ALL: &[Self] = &[$(Self::$name),*];
+
+            /// The value of the `space` column in the database. It must never change, because
+            /// stored documents are found by it.
+            pub const fn key(self) -> &'static str {
+                match self { $(Self::$name => $key,)* }
+            }
+
+            /// The noun for a document of this space in the audit log and in error messages.
+            /// Nothing is looked up by it.
+            pub const fn label(self) -> &'static str {
+                match self { $(Self::$name => $label,)* }
+            }
+
+            /// Returns the minimum cluster level at which documents may be written to this space.
+            pub(crate) const fn level(self) -> u32 {
+                match self { $(Self::$name => $level,)* }
+            }
+
+            const fn removed_with(self) -> RemovedWith {
+                match self { $(Self::$name => RemovedWith::$owner,)* }
+            }
+        }
+    };
+}
+
+// The columns are the database key, the label, the minimum cluster level and `RemovedWith`. The
+// position of a row is its tag on the wire, so new rows must be appended.
+document_spaces! {
+    /// Credentials other than the password: app passwords, second factors, derived verifiers and
+    /// certificates. Key: account id, then credential id, 16 bytes each.
+    Credential: "credential", "credential", 4, Account;
+    /// Mapping options of a source in addition to its [`crate::SourceSpec`]. Key: source.
+    SourceOptions: "source options", "source options", 4, Source;
+    /// The handling of leavers' mail. Key: account, or domain for the domain's policy.
+    LeaverPolicy: "leaver policy", "leaver policy", 4, Account;
+    /// Templates for new users. Key: template id.
+    Template: "template", "template", 4, Nothing;
+    /// The cluster's machine account in an external directory. Key: source.
+    MachineAccount: "machine account", "machine account", 4, Source;
+    /// Rules that restrict the networks from which a service may be used. Key: rule id.
+    AccessRule: "access rule", "access rule", 4, Nothing;
+    /// The right to act as another user. Key: account.
+    Proxy: "proxy right", "proxy right", 4, Account;
+    /// The [`crate::MailLimits`] of a user or of a group's members. Key: account.
+    MailLimits: "mail limit", "mail limit", 6, Account;
+    /// The pending mailbox transfer of a user who is being removed. Key: account.
+    MailboxTransfer: "removal", "removal", 6, Account;
+    /// A group's [`crate::SendAs`] permission. Key: account.
+    SendAs: "right to send as a group", "right to send as a group", 7, Account;
+    /// The [`crate::SourceAttributes`] of a mapped account. Key: account.
+    SourceAttributes: "mail rule of the directory", "mail rule of the directory", 8, Account;
+    /// The [`crate::SenderRestrictions`] that an administrator set. Key: account.
+    SenderRestrictions: "rule who may write", "rule who may write", 8, Account;
+    /// Relay hosts for outbound mail ([`crate::Relay`]). Key: sender domain, or the nil UUID for
+    /// the default.
+    Relay: "relay host", "relay host", 9, Nothing;
+    /// The server that hosts a split domain's other recipients ([`crate::Relay`]). Key: domain.
+    SplitDomain: "server for other recipients", "server for other recipients", 9, Nothing;
+    /// Sender allow and block lists. Key: account, domain, or the nil UUID for the global lists.
+    SenderList: "list of senders", "list of senders", 9, Account;
+    /// The administrator's rules for inbound mail. Key: the nil UUID.
+    MailRules: "list of mail rules", "list of mail rules", 9, Nothing;
+    /// Sieve scripts. Key: account, domain or the nil UUID for global scripts, then script id, 16
+    /// bytes each.
+    SieveScript: "mail script", "mail script", 9, Account;
+    /// Named network groups. Key: name.
+    Networks: "group of networks", "group of networks", 9, Nothing;
+    /// Named time ranges ([`crate::TimeRange`]). Key: name.
+    Times: "group of times", "group of times", 9, Nothing;
+    /// Servers that are polled with ETRN ([`crate::EtrnServer`]). Key: entry id.
+    EtrnServer: "server where mail waits", "server where mail waits", 9, Nothing;
+    /// Folder shares ([`crate::Share`]). Key: owner, folder id (8 bytes), then grantee.
+    Share: "shared folder", "shared folder", 10, Account;
+    /// The store that holds a resource's calendar, unless it is the first store. Key: account.
+    RoomStore: "store of a room", "store of a room", 10, Account;
+    /// Delegations ([`crate::Delegate`]). Key: owner, then delegate.
+    Delegate: "deputy", "deputy", 10, Account;
+    /// Subscriptions to other users' folders. Key: viewer, folder id (8 bytes), then owner.
+    Subscription: "subscription", "subscription", 10, Account;
+    /// A resource's [`crate::BookingPolicy`]. Key: account.
+    Booking: "rule for booking", "rule for booking", 10, Account;
+    /// Calendars that can be read without authentication ([`crate::Publication`]). Key: owner, then
+    /// folder id (8 bytes).
+    Publication: "published calendar", "published calendar", 10, Account;
+    /// Sender identities, each with a name, an address and a signature (RFC 8621 §6). Key: account,
+    /// then identity id.
+    Identity: "signature", "signature", 11, Account;
+    /// A user's webmail preferences. Key: account.
+    Preferences: "preference", "preference", 11, Account;
+    /// Webmail branding and user permissions. Key: domain, or the nil UUID for the global settings.
+    Appearance: "look of the pages", "look of the pages", 11, Nothing;
+    /// Retention policies ([`crate::RetentionPolicy`]). Key: account, domain, or the nil UUID for
+    /// the global policy.
+    Retention: "rule for keeping mail", "rule for keeping mail", 12, Account;
+    /// The mailboxes of removed users ([`crate::RetainedMailbox`]). Key: the former account id.
+    RetainedMailbox: "kept mailbox", "kept mailbox", 12, Nothing;
+    /// The archive's scope, retention periods and location. Key: the nil UUID for the rules,
+    /// otherwise an entry id.
+    Archive: "rule of the archive", "rule of the archive", 12, Nothing;
+    /// Holds on mail that must not be erased. Key: hold id.
+    Hold: "hold", "hold", 12, Nothing;
+    /// The right to search the archive. Key: account.
+    ArchiveRight: "right to search the archive", "right to search the archive", 12, Account;
+    /// Backup targets and schedules. Key: plan id.
+    BackupPlan: "plan for backups", "plan for backups", 12, Nothing;
+    /// Migrations from another server or from files. Key: migration id, then the id of a migration
+    /// user.
+    Migration: "move from elsewhere", "move from elsewhere", 12, Nothing;
+    /// Users whose mail is still routed to the other server of a split domain. Key: account.
+    NotSwitched: "way of mail to the old server", "way of mail to the old server", 12, Account;
+}
+
+impl DocumentSpace {
+    /// Returns the space that has this database key.
+    pub(crate) fn from_key(key: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|space| space.key() == key)
+    }
+
+    /// Returns whether keys start with an account id, in which case the documents are removed with
+    /// the account.
+    pub(crate) const fn is_keyed_by_account(self) -> bool {
+        matches!(self.removed_with(), RemovedWith::Account)
+    }
+
+    /// Returns whether keys start with a source id, in which case the documents are removed with
+    /// the source.
+    pub(crate) const fn is_keyed_by_source(self) -> bool {
+        matches!(self.removed_with(), RemovedWith::Source)
+    }
+}
