@@ -4,7 +4,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use posthouse_cluster::{Timestamp, env::Clock};
-use posthouse_directory::{AccountId, DocumentSpace};
+use posthouse_directory::{AccountId, DocumentSpace, UnreadableDocument};
 use ring::hmac;
 use serde::de::DeserializeOwned;
 
@@ -41,15 +41,25 @@ impl AuthContext {
         known.map_or_else(|| account.0.to_string(), |account| account.name.clone())
     }
 
-    /// Returns the credential with this id if it exists and can be parsed.
+    /// Returns the credential with this id if it exists. An unreadable credential authenticates
+    /// nobody.
     pub(crate) fn credential<T: DeserializeOwned>(
         &self,
         account: AccountId,
         id: CredentialId,
     ) -> Option<T> {
-        let text =
-            self.directory.document(DocumentSpace::Credential, &document_key(account, id))?;
-        serde_json::from_str(&text).ok()
+        self.try_credential(account, id).ok().flatten()
+    }
+
+    /// Works like [`Self::credential`] for a record whose absence would grant access.
+    pub(crate) fn try_credential<T: DeserializeOwned>(
+        &self,
+        account: AccountId,
+        id: CredentialId,
+    ) -> Result<Option<T>, UnreadableDocument> {
+        let (space, key) = (DocumentSpace::Credential, document_key(account, id));
+        let text = self.directory.document(space, &key);
+        text.map(|text| self.directory.decode(space, &key, &text)).transpose()
     }
 
     /// Computes HMAC-SHA-256 over the length-prefixed `parts`, with a key derived from the vault

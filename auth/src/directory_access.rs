@@ -6,8 +6,9 @@ use std::sync::Arc;
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, Document,
-    DocumentKey, DocumentSpace, Rights, Sid, SourceSpec,
+    DocumentKey, DocumentSpace, Rights, Sid, SourceSpec, UnreadableDocument,
 };
+use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
 
 /// The cluster level that introduces documents.
@@ -42,6 +43,14 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>>;
     /// Returns all documents of a space whose keys begin with `prefix`.
     fn documents(&self, space: DocumentSpace, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)>;
+    /// See [`Directory::report_unreadable`].
+    fn report_unreadable(
+        &self,
+        space: DocumentSpace,
+        key: &[u8],
+        text: &Arc<str>,
+        error: &serde_json::Error,
+    ) -> UnreadableDocument;
     /// Replaces each named group in a network list with its networks.
     fn expand_network_groups(&self, list: &str) -> String;
     /// Returns the groups of an account, including nested ones.
@@ -63,15 +72,27 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
 
 impl dyn DirectoryAccess + '_ {
     /// Works like [`Directory::get`].
-    pub(crate) fn get<T: Document>(&self, key: T::Key) -> Option<T> {
-        serde_json::from_str(&self.document(T::SPACE, &key.encode())?).ok()
+    pub(crate) fn get<T: Document>(&self, key: T::Key) -> Result<Option<T>, UnreadableDocument> {
+        let key = key.encode();
+        self.document(T::SPACE, &key).map(|text| self.decode(T::SPACE, &key, &text)).transpose()
     }
 
     /// Works like [`Directory::get_all`].
     pub(crate) fn get_all<T: Document>(&self) -> Vec<(T::Key, T)> {
-        let keys = self.documents(T::SPACE, &[]).into_iter().map(|(key, _)| key);
-        keys.filter_map(|key| Some((T::Key::decode(&key)?, self.get(T::Key::decode(&key)?)?)))
-            .collect()
+        let decode = |(key, text): (Vec<u8>, Arc<str>)| {
+            Some((T::Key::decode(&key)?, self.decode(T::SPACE, &key, &text).ok()?))
+        };
+        self.documents(T::SPACE, &[]).into_iter().filter_map(decode).collect()
+    }
+
+    /// Decodes a stored text, and reports the document if that fails.
+    pub(crate) fn decode<T: DeserializeOwned>(
+        &self,
+        space: DocumentSpace,
+        key: &[u8],
+        text: &Arc<str>,
+    ) -> Result<T, UnreadableDocument> {
+        serde_json::from_str(text).map_err(|error| self.report_unreadable(space, key, text, &error))
     }
 }
 
@@ -155,6 +176,16 @@ impl DirectoryAccess for Directory {
 
     fn documents(&self, space: DocumentSpace, prefix: &[u8]) -> Vec<(Vec<u8>, Arc<str>)> {
         self.documents(space, prefix)
+    }
+
+    fn report_unreadable(
+        &self,
+        space: DocumentSpace,
+        key: &[u8],
+        text: &Arc<str>,
+        error: &serde_json::Error,
+    ) -> UnreadableDocument {
+        self.report_unreadable(space, key, text, error)
     }
 
     fn groups(&self, id: AccountId) -> Vec<AccountId> {

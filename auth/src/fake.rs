@@ -15,7 +15,7 @@ use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, ChangeError,
     ChangeRefusedError, DirectoryUpdate, DocumentSpace, DomainId, PasswordVerifier, Rights,
-    SETTINGS, Sid, SourceId, SourceSpec, User, key, new_id,
+    SETTINGS, Sid, SourceId, SourceSpec, UnreadableDocument, User, key, new_id,
 };
 use tokio::sync::broadcast;
 
@@ -272,6 +272,16 @@ impl DirectoryAccess for MemoryDirectory {
         let documents = self.documents.lock();
         let of = documents.iter().filter(|((s, key), _)| *s == space && key.starts_with(prefix));
         of.map(|((_, key), text)| (key.clone(), text.clone())).collect()
+    }
+
+    fn report_unreadable(
+        &self,
+        space: DocumentSpace,
+        key: &[u8],
+        _: &Arc<str>,
+        _: &serde_json::Error,
+    ) -> UnreadableDocument {
+        UnreadableDocument { space, key: key.to_vec() }
     }
 
     fn groups(&self, id: AccountId) -> Vec<AccountId> {

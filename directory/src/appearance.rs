@@ -154,9 +154,9 @@ impl Directory {
     }
 
     /// Returns the settings configured for `domain`, or the global ones for `None`, without
-    /// inheritance.
+    /// inheritance. The defaults replace unreadable settings, so that users can still sign in.
     pub fn configured_appearance(&self, domain: Option<DomainId>) -> Appearance {
-        self.get(domain).unwrap_or_default()
+        self.get(domain).ok().flatten().unwrap_or_default()
     }
 
     /// Finds the first configured appearance whose JSON contains `needle` and that satisfies
@@ -175,6 +175,6 @@ impl Directory {
 
     /// Returns the logo configured for `domain`, or the global one for `None`.
     pub fn logo(&self, domain: Option<DomainId>) -> Option<String> {
-        self.get(logo_key(domain)).map(|Logo(text)| text)
+        self.get(logo_key(domain)).ok()?.map(|Logo(text)| text)
     }
 }

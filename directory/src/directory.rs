@@ -19,7 +19,7 @@ use crate::{
     Document, DocumentKey, DocumentSpace, Domain, DomainId, Invite, LeaverMail, LeaverPolicy,
     MailLimitViolations, MailLimits, MailboxMove, MailboxTransfer, NodeInfo, Proposal,
     QueuedRecipientFlags, Resolution, Rights, SendAs, SenderRestrictions, SettingType,
-    SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, User,
+    SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument, User,
     machine::{
         self, DirectoryMachine, accounts_with_photo, decode_response, read_audit, read_photo,
         room_store, store_of,
@@ -269,12 +269,15 @@ impl Directory {
     }
 
     /// Returns the policy for the mail of a domain's leavers. A per-user setting overrides it.
-    pub fn leaver_policy(&self, domain: DomainId) -> LeaverPolicy {
+    pub fn leaver_policy(&self, domain: DomainId) -> Result<LeaverPolicy, UnreadableDocument> {
         self.read(|index| index.leaver_policy(domain))
     }
 
     /// Returns the user's override of the domain's leaver policy, if there is one.
-    pub fn leaver_mail(&self, account: AccountId) -> Option<LeaverMail> {
+    pub fn leaver_mail(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<LeaverMail>, UnreadableDocument> {
         self.read(|index| index.leaver_mail(account))
     }
 
@@ -286,12 +289,12 @@ impl Directory {
     }
 
     /// Returns the mail limits set directly on an account, ignoring its groups.
-    pub fn own_mail_limits(&self, account: AccountId) -> MailLimits {
+    pub fn own_mail_limits(&self, account: AccountId) -> Result<MailLimits, UnreadableDocument> {
         self.read(|index| index.own_mail_limits(account))
     }
 
     /// Returns the effective mail limits of a user, including those of direct and nested groups.
-    pub fn mail_limits(&self, user: AccountId) -> MailLimits {
+    pub fn mail_limits(&self, user: AccountId) -> Result<MailLimits, UnreadableDocument> {
         self.read(|index| index.mail_limits(user))
     }
 
@@ -301,7 +304,7 @@ impl Directory {
         &self,
         sender: Option<AccountId>,
         targets: &mut Vec<DeliveryTarget>,
-    ) -> MailLimitViolations {
+    ) -> Result<MailLimitViolations, UnreadableDocument> {
         self.read(|index| index.apply_mail_limits(sender, targets))
     }
 
@@ -322,13 +325,19 @@ impl Directory {
     }
 
     /// Returns the effective restrictions on who may send to an account.
-    pub fn sender_restrictions(&self, account: AccountId) -> SenderRestrictions {
+    pub fn sender_restrictions(
+        &self,
+        account: AccountId,
+    ) -> Result<SenderRestrictions, UnreadableDocument> {
         self.read(|index| index.sender_restrictions(account))
     }
 
     /// Returns the sender restrictions set by an administrator. `None` means that those from the
     /// source apply.
-    pub fn local_sender_restrictions(&self, account: AccountId) -> Option<SenderRestrictions> {
+    pub fn local_sender_restrictions(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<SenderRestrictions>, UnreadableDocument> {
         self.read(|index| index.local_sender_restrictions(account))
     }
 
@@ -339,12 +348,15 @@ impl Directory {
         &self,
         address: &str,
         sender: Option<AccountId>,
-    ) -> Option<AccountId> {
+    ) -> Result<Option<AccountId>, UnreadableDocument> {
         self.read(|index| index.restricted_recipient(address, sender))
     }
 
     /// Returns the pending mailbox transfer of a user who is being removed.
-    pub fn mailbox_transfer(&self, account: AccountId) -> Option<MailboxTransfer> {
+    pub fn mailbox_transfer(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<MailboxTransfer>, UnreadableDocument> {
         self.get(account)
     }
 
@@ -797,23 +809,58 @@ impl Directory {
         Ok(())
     }
 
-    /// Returns the document of type `T` that has this key.
-    pub fn get<T: Document>(&self, key: T::Key) -> Option<T> {
+    /// Returns the document of type `T` that has this key, or `None` if there is none. An
+    /// unreadable document is logged and added to [`Self::unreadable_documents`].
+    pub fn get<T: Document>(&self, key: T::Key) -> Result<Option<T>, UnreadableDocument> {
         self.read(|index| index.get(key))
     }
 
-    /// Returns all documents of type `T`, in key order.
+    /// Returns whether a document exists, even if it is unreadable.
+    pub fn contains<T: Document>(&self, key: T::Key) -> bool {
+        self.document(T::SPACE, &key.encode()).is_some()
+    }
+
+    /// Returns all readable documents of type `T`, in key order.
     pub fn get_all<T: Document>(&self) -> Vec<(T::Key, T)> {
         self.get_prefixed(&[])
     }
 
-    /// Returns the documents of type `T` whose encoded keys start with `prefix`, in key order.
+    /// Works like [`Self::get_all`] for the documents whose encoded keys start with `prefix`.
     pub fn get_prefixed<T: Document>(&self, prefix: &[u8]) -> Vec<(T::Key, T)> {
-        let all = self.documents(T::SPACE, prefix).into_iter();
-        all.filter_map(|(key, text)| {
-            Some((T::Key::decode(&key)?, serde_json::from_str(&text).ok()?))
+        let all = self.scan::<T>(prefix).into_iter();
+        all.filter_map(|(key, document)| Some((key, document.ok()?))).collect()
+    }
+
+    /// Works like [`Self::get_prefixed`], but includes the unreadable documents.
+    pub fn scan<T: Document>(&self, prefix: &[u8]) -> Vec<(T::Key, Result<T, UnreadableDocument>)> {
+        let decode = |(key, text): (Vec<u8>, Arc<str>)| {
+            let typed_key = T::Key::decode(&key)?;
+            let document = serde_json::from_str(&text);
+            Some((
+                typed_key,
+                document.map_err(|error| self.report_unreadable(T::SPACE, &key, &text, &error)),
+            ))
+        };
+        self.documents(T::SPACE, prefix).into_iter().filter_map(decode).collect()
+    }
+
+    /// Reports a text from [`Self::document`] that the caller has failed to decode.
+    pub fn report_unreadable(
+        &self,
+        space: DocumentSpace,
+        key: &[u8],
+        text: &Arc<str>,
+        error: &serde_json::Error,
+    ) -> UnreadableDocument {
+        self.inner.live.unreadable.report(space, key, text, error)
+    }
+
+    /// Returns the documents that this node has failed to decode since it started, unless they have
+    /// been replaced or removed.
+    pub fn unreadable_documents(&self) -> Vec<UnreadableDocument> {
+        self.read(|index| {
+            self.inner.live.unreadable.current(|space, key| index.document(space, key))
         })
-        .collect()
     }
 
     /// Returns the JSON text of a document.

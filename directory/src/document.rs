@@ -7,11 +7,14 @@
 
 mod key;
 mod space;
+mod unreadable;
 
 use serde::{Serialize, de::DeserializeOwned};
 
 pub use key::DocumentKey;
 pub use space::DocumentSpace;
+pub use unreadable::UnreadableDocument;
+pub(crate) use unreadable::UnreadableDocuments;
 
 /// A record that the directory stores as JSON. It is read with [`crate::Directory::get`] and
 /// [`crate::Directory::get_all`], and written with [`crate::Change::put`] and

@@ -26,8 +26,9 @@ use crate::{
     Account, AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin,
     AccountOriginView, AccountStateView, AccountView, Collision, Document, DocumentKey,
     DocumentSpace, Domain, DomainId, Invite, MailboxMove, NodeInfo, Rights, Sid, SourceAttributes,
-    SourceId, SourceSpec, StoreId, StoreInfo,
+    SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument,
     claim::{DomainLookup, assigned_addresses, implicit_address},
+    document::UnreadableDocuments,
     machine::{own_rights, store_of},
     name, settings,
 };
@@ -111,6 +112,7 @@ pub(crate) struct Index {
     /// The parsed documents of [`DocumentSpace::SourceAttributes`].
     source_attributes: HashMap<AccountId, SourceAttributes>,
     sharing: SharingIndex,
+    unreadable: Arc<UnreadableDocuments>,
 }
 
 impl DomainLookup for Index {
@@ -120,6 +122,10 @@ impl DomainLookup for Index {
 }
 
 impl Index {
+    pub(crate) fn new(unreadable: Arc<UnreadableDocuments>) -> Self {
+        Self { unreadable, ..Self::default() }
+    }
+
     /// Sets the domains of a new index. It must be called before any account is added.
     pub(crate) fn set_domains(&mut self, domains: Vec<Domain>) {
         for domain in domains {
@@ -349,10 +355,11 @@ impl Index {
         key: Vec<u8>,
         text: Option<String>,
     ) {
+        let text = text.map(Arc::<str>::from);
         if space == DocumentSpace::SourceAttributes
             && let Ok(id) = Uuid::from_slice(&key)
         {
-            let read = text.as_ref().and_then(|text| serde_json::from_str(text).ok());
+            let read = text.as_ref().and_then(|text| self.decode(&key, text).ok());
             let id = AccountId(id);
             let before = match read {
                 Some(attributes) => self.source_attributes.insert(id, attributes),
@@ -380,10 +387,18 @@ impl Index {
                 self.insert(account);
             }
         }
-        self.sharing.put_document(space, &key, text.as_deref());
+        match space {
+            DocumentSpace::Share => {
+                // An unreadable share grants nothing.
+                let access = text.as_ref().and_then(|text| self.decode(&key, text).ok());
+                self.sharing.set_share(&key, access);
+            }
+            DocumentSpace::Delegate => self.sharing.set_delegate(&key, text.is_some()),
+            _ => {}
+        }
         let documents = self.documents.entry(space).or_default();
         match text {
-            Some(text) => drop(documents.insert(key, text.into())),
+            Some(text) => drop(documents.insert(key, text)),
             None => drop(documents.remove(&key)),
         }
     }
@@ -407,8 +422,19 @@ impl Index {
     }
 
     /// See [`crate::Directory::get`].
-    pub(crate) fn get<T: Document>(&self, key: T::Key) -> Option<T> {
-        serde_json::from_str(&self.document(T::SPACE, &key.encode())?).ok()
+    pub(crate) fn get<T: Document>(&self, key: T::Key) -> Result<Option<T>, UnreadableDocument> {
+        let key = key.encode();
+        self.document(T::SPACE, &key).map(|text| self.decode(&key, &text)).transpose()
+    }
+
+    /// Decodes a stored text, and reports the document if that fails.
+    pub(crate) fn decode<T: Document>(
+        &self,
+        key: &[u8],
+        text: &Arc<str>,
+    ) -> Result<T, UnreadableDocument> {
+        serde_json::from_str(text)
+            .map_err(|error| self.unreadable.report(T::SPACE, key, text, &error))
     }
 
     pub(crate) fn entry(&self, id: AccountId) -> Option<&AccountEntry> {

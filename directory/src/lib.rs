@@ -50,7 +50,7 @@ pub use change::*;
 pub use cluster::*;
 pub use delegates::Delegate;
 pub use directory::{AccountFilter, Directory, DirectoryOptions, DirectoryUpdate, PersonQuery};
-pub use document::{Document, DocumentKey, DocumentSpace};
+pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
 pub use entry::{
     AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,
     GroupView, ResourceView, UserView,

@@ -73,7 +73,7 @@ impl DirectoryMachine {
         let mut db = Database::open(&folder.join(DATABASE_FILE), schema::MIGRATIONS)?;
         check_level(db.connection())?;
         mailboxes::backfill(db.connection())?;
-        *shared.index.write() = load::build_index(db.connection())?;
+        *shared.index.write() = load::build_index(db.connection(), &shared)?;
         Ok(Self { db, shared })
     }
 
@@ -134,7 +134,7 @@ impl StateMachine for DirectoryMachine {
         self.db.install(&from.join(DATABASE_FILE))?;
         check_level(self.db.connection())?;
         mailboxes::backfill(self.db.connection())?;
-        *self.shared.index.write() = load::build_index(self.db.connection())?;
+        *self.shared.index.write() = load::build_index(self.db.connection(), &self.shared)?;
         self.shared.notify(crate::DirectoryUpdate::Configuration);
         self.shared.notify(crate::DirectoryUpdate::Moves);
         for space in crate::DocumentSpace::ALL {

@@ -22,6 +22,10 @@ impl Document for MailLimits {
 }
 
 impl MailLimits {
+    /// The limits that are shown in place of unreadable ones, so that saving a form does not lift a
+    /// restriction by accident.
+    pub const OWN_DOMAIN_ONLY: Self = Self { own_domain_only: true, message_bytes: None };
+
     /// Returns the change that sets the limits of a user or group. Requires level 6.
     pub fn set(&self, account: AccountId) -> Change {
         Change::put_unless_default(account, self)

@@ -4,7 +4,10 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Change, Directory, Document, DocumentSpace, SettingType, parse_networks, settings};
+use crate::{
+    Change, Directory, Document, DocumentSpace, SettingType, UnreadableDocument, parse_networks,
+    settings,
+};
 
 /// The maximum nesting depth to which groups are expanded.
 const MAX_DEPTH: usize = 5;
@@ -66,7 +69,7 @@ fn network_lists(document: &Value) -> Vec<&str> {
 }
 
 impl Directory {
-    pub fn network_group(&self, name: &str) -> Option<NetworkGroup> {
+    pub fn network_group(&self, name: &str) -> Result<Option<NetworkGroup>, UnreadableDocument> {
         self.get(name.to_lowercase())
     }
 
@@ -75,13 +78,26 @@ impl Directory {
         self.get_all()
     }
 
-    /// Replaces the group names in a network list with the groups' contents. An unknown group is
-    /// treated as empty.
+    /// Replaces the group names in a network list with the groups' contents. An unknown or
+    /// unreadable group is treated as empty, so this is suitable for lists that grant access.
     pub fn expand_network_groups(&self, list: &str) -> String {
-        self.expand(list, 0)
+        self.expand(list, 0, &mut None)
     }
 
-    fn expand(&self, list: &str, depth: usize) -> String {
+    /// Works like [`Self::expand_network_groups`], but fails if a group is unreadable. It is meant for
+    /// lists that deny access.
+    pub fn try_expand_network_groups(&self, list: &str) -> Result<String, UnreadableDocument> {
+        let mut unreadable = None;
+        let expanded = self.expand(list, 0, &mut unreadable);
+        unreadable.map_or(Ok(expanded), Err)
+    }
+
+    fn expand(
+        &self,
+        list: &str,
+        depth: usize,
+        unreadable: &mut Option<UnreadableDocument>,
+    ) -> String {
         if !list.contains('@') {
             return list.to_owned();
         }
@@ -90,7 +106,11 @@ impl Directory {
             None => Some(part.to_owned()),
             Some(_) if depth >= MAX_DEPTH => None,
             Some(name) => {
-                let inner = self.expand(&self.network_group(name)?.networks, depth + 1);
+                let group = self.network_group(name).unwrap_or_else(|error| {
+                    *unreadable = Some(error);
+                    None
+                })?;
+                let inner = self.expand(&group.networks, depth + 1, unreadable);
                 (!inner.is_empty()).then_some(inner)
             }
         });
@@ -100,7 +120,7 @@ impl Directory {
     /// Returns the first name in a list that does not refer to an existing group.
     pub fn find_unknown_network_group(&self, list: &str) -> Option<String> {
         let names = network_group_names(list).unwrap_or_default();
-        let unknown = names.into_iter().find(|name| self.network_group(name).is_none());
+        let unknown = names.into_iter().find(|name| self.network_group(name) == Ok(None));
         unknown.map(str::to_owned)
     }
 

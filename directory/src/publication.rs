@@ -38,8 +38,9 @@ impl Publication {
 }
 
 impl Directory {
-    /// Returns the publication of a calendar, or `None` if it is not published.
+    /// Returns the publication of a calendar, or `None` if it is not published. An unreadable
+    /// publication grants no access.
     pub fn publication(&self, owner: AccountId, folder: u64) -> Option<Publication> {
-        self.get(key_prefix(owner, folder))
+        self.get(key_prefix(owner, folder)).ok().flatten()
     }
 }

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId};
+use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId, UnreadableDocument};
 
 /// The TLS mode of the connection to a relay host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,14 +94,23 @@ impl Relay {
 impl Directory {
     /// Returns the relay host configured for `domain`, or the default relay host for `None`,
     /// without fallback.
-    pub fn configured_relay(&self, domain: Option<DomainId>) -> Option<Relay> {
-        self.get::<Relay>(domain).filter(|relay| !relay.host.is_empty())
+    pub fn configured_relay(
+        &self,
+        domain: Option<DomainId>,
+    ) -> Result<Option<Relay>, UnreadableDocument> {
+        Ok(self.get::<Relay>(domain)?.filter(|relay| !relay.host.is_empty()))
     }
 
     /// Returns the server that hosts a split domain's non-local recipients.
-    pub fn split_domain_host(&self, domain: DomainId) -> Option<Relay> {
-        let relay = self.get(domain).map(|SplitDomainHost(relay)| relay);
-        relay.filter(|relay| !relay.host.is_empty())
+    pub fn split_domain_host(&self, domain: DomainId) -> Result<Option<Relay>, UnreadableDocument> {
+        let relay = self.get(domain)?.map(|SplitDomainHost(relay)| relay);
+        Ok(relay.filter(|relay| !relay.host.is_empty()))
+    }
+
+    /// Returns whether another server hosts some of the domain's recipients. This is assumed if the
+    /// setting is unreadable, so that their mail stays in the queue.
+    pub fn is_split_domain(&self, domain: DomainId) -> bool {
+        self.split_domain_host(domain) != Ok(None)
     }
 
     /// Returns the address at which the other server of a split domain still receives the user's
@@ -110,15 +119,19 @@ impl Directory {
         self.document(DocumentSpace::NotSwitched, user.0.as_bytes())?;
         let is_split_domain = |address: &String| {
             let domain = address.rsplit_once('@').and_then(|(_, host)| self.domain_by_name(host));
-            domain.is_some_and(|domain| self.split_domain_host(domain.id).is_some())
+            domain.is_some_and(|domain| self.is_split_domain(domain.id))
         };
         self.addresses_of(user).into_iter().find(is_split_domain)
     }
 
     /// Returns the relay host for mail from this envelope sender.
-    pub fn relay_for(&self, sender: &str) -> Option<Relay> {
+    pub fn relay_for(&self, sender: &str) -> Result<Option<Relay>, UnreadableDocument> {
         let domain = sender.rsplit_once('@').and_then(|(_, host)| self.domain_by_name(host));
-        let own = domain.and_then(|domain| self.configured_relay(Some(domain.id)));
-        own.or_else(|| self.configured_relay(None))
+        if let Some(domain) = domain
+            && let Some(own) = self.configured_relay(Some(domain.id))?
+        {
+            return Ok(Some(own));
+        }
+        self.configured_relay(None)
     }
 }

@@ -7,7 +7,10 @@
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId, Rights, StoreId};
+use crate::{
+    AccountId, Change, Directory, Document, DocumentSpace, DomainId, Rights, StoreId,
+    UnreadableDocument,
+};
 
 /// The metadata of a removed user's mailbox. It is almost empty for a mailbox that an older release
 /// left behind.
@@ -73,11 +76,14 @@ impl RetainedMailbox {
 
 impl Directory {
     /// Finds a retained mailbox by the id of its former account.
-    pub fn retained_mailbox(&self, id: AccountId) -> Option<RetainedMailbox> {
+    pub fn retained_mailbox(
+        &self,
+        id: AccountId,
+    ) -> Result<Option<RetainedMailbox>, UnreadableDocument> {
         self.get(id)
     }
 
-    /// Returns all retained mailboxes, sorted by id.
+    /// Returns the retained mailboxes whose records are readable, sorted by id.
     pub fn retained_mailboxes(&self) -> Vec<(AccountId, RetainedMailbox)> {
         self.get_all()
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId};
+use crate::{AccountId, Change, Directory, Document, DocumentSpace, DomainId, UnreadableDocument};
 
 /// The scope of a [`RetentionPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,33 +88,40 @@ impl RetentionPolicy {
 
 impl Directory {
     /// Returns the policy configured for exactly this scope, without inheritance.
-    pub fn configured_retention(&self, scope: RetentionScope) -> RetentionPolicy {
-        self.get(scope.key()).unwrap_or_default()
+    pub fn configured_retention(
+        &self,
+        scope: RetentionScope,
+    ) -> Result<RetentionPolicy, UnreadableDocument> {
+        Ok(self.get(scope.key())?.unwrap_or_default())
     }
 
     /// Returns the effective policy of a domain.
-    pub fn domain_retention(&self, domain: DomainId) -> RetentionPolicy {
-        self.configured_retention(RetentionScope::Domain(domain))
-            .with_defaults(self.configured_retention(RetentionScope::All))
+    pub fn domain_retention(
+        &self,
+        domain: DomainId,
+    ) -> Result<RetentionPolicy, UnreadableDocument> {
+        let own = self.configured_retention(RetentionScope::Domain(domain))?;
+        Ok(own.with_defaults(self.configured_retention(RetentionScope::All)?))
     }
 
     /// Returns the effective policy for the mailbox of a user or room, or for a retained mailbox.
-    pub fn retention(&self, owner: AccountId) -> RetentionPolicy {
-        let domain = self.read(|index| index.view(owner).map(|account| account.domain));
-        let inherited = match domain.or_else(|| self.retained_mailbox(owner)?.domain) {
-            Some(domain) => self.domain_retention(domain),
-            None => self.configured_retention(RetentionScope::All),
+    pub fn retention(&self, owner: AccountId) -> Result<RetentionPolicy, UnreadableDocument> {
+        let domain = match self.read(|index| index.view(owner).map(|account| account.domain)) {
+            None => self.retained_mailbox(owner)?.and_then(|retained| retained.domain),
+            domain => domain,
         };
-        RetentionPolicy {
-            recoverable_items: None,
-            ..self.configured_retention(RetentionScope::User(owner))
-        }
-        .with_defaults(inherited)
+        let inherited = match domain {
+            Some(domain) => self.domain_retention(domain)?,
+            None => self.configured_retention(RetentionScope::All)?,
+        };
+        let own = self.configured_retention(RetentionScope::User(owner))?;
+        Ok(RetentionPolicy { recoverable_items: None, ..own }.with_defaults(inherited))
     }
 
     /// Returns the number of days for which items deleted from this mailbox stay recoverable. 0
-    /// disables recovery.
+    /// disables recovery. If a policy is unreadable, the result is the longest possible period.
     pub fn recovery_days(&self, owner: AccountId) -> u32 {
-        self.retention(owner).recovery_days()
+        self.retention(owner)
+            .map_or(RetentionPolicy::MAX_RECOVERY_DAYS, |policy| policy.recovery_days())
     }
 }

@@ -1,10 +1,12 @@
 //! The state that the state machine shares with the rest of the server: the index and update
 //! notifications.
 
+use std::sync::Arc;
+
 use parking_lot::RwLock;
 use tokio::sync::broadcast;
 
-use crate::{DirectoryUpdate, index::Index};
+use crate::{DirectoryUpdate, document::UnreadableDocuments, index::Index};
 
 /// The number of updates by which a slow receiver can lag before it is told that it missed some.
 const UPDATE_CHANNEL_CAPACITY: usize = 4_096;
@@ -14,11 +16,14 @@ const UPDATE_CHANNEL_CAPACITY: usize = 4_096;
 pub(crate) struct SharedIndex {
     pub(crate) index: RwLock<Index>,
     pub(crate) updates: broadcast::Sender<DirectoryUpdate>,
+    /// The record of unreadable documents, which outlives a rebuild of the index.
+    pub(crate) unreadable: Arc<UnreadableDocuments>,
 }
 
 impl SharedIndex {
     pub(crate) fn new() -> Self {
-        Self { index: RwLock::default(), updates: broadcast::channel(UPDATE_CHANNEL_CAPACITY).0 }
+        let updates = broadcast::channel(UPDATE_CHANNEL_CAPACITY).0;
+        Self { index: RwLock::default(), updates, unreadable: Arc::default() }
     }
 
     /// Sends an update to the subscribers, if there are any.

@@ -175,10 +175,10 @@ impl Directory {
     /// Returns the changes that remove the shares and the publication of a folder that is being
     /// deleted.
     pub fn unshare(&self, owner: AccountId, folder: u64) -> Vec<Change> {
-        let shares = self.folder_shares(owner, folder).into_iter();
-        let shares = shares.map(|share| Share::set(owner, folder, share.grantee, None));
-        let published =
-            self.publication(owner, folder).map(|_| crate::Publication::set(owner, folder, None));
-        shares.chain(published).collect()
+        let prefix = key_prefix(owner, folder);
+        let shares = self.scan::<ShareAccess>(&prefix).into_iter();
+        let shares = shares.map(|(key, _)| Change::remove::<ShareAccess>(key));
+        let is_published = self.contains::<crate::Publication>(prefix);
+        shares.chain(is_published.then(|| crate::Publication::set(owner, folder, None))).collect()
     }
 }

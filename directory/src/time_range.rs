@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Change, Directory, Document, DocumentSpace, NetworkGroup};
+use crate::{Change, Directory, Document, DocumentSpace, NetworkGroup, UnreadableDocument};
 
 const MINUTES_PER_DAY: u32 = 24 * 60;
 const MINUTES_PER_WEEK: u32 = 7 * MINUTES_PER_DAY;
@@ -226,7 +226,7 @@ impl TimeRange {
 }
 
 impl Directory {
-    pub fn time_range(&self, name: &str) -> Option<TimeRange> {
+    pub fn time_range(&self, name: &str) -> Result<Option<TimeRange>, UnreadableDocument> {
         self.get(name.to_lowercase())
     }
 

@@ -234,7 +234,9 @@ impl StoreLocator for DirectoryLocator {
 
     fn deleted_item_retention(&self, mailbox: MailboxId) -> posthouse_store::DeletedItemRetention {
         let owner = AccountId(mailbox.0);
-        let on_hold = posthouse_archive::MailboxHolds::for_account(&self.0, owner).any();
+        // Nothing is erased under an unreadable retention policy.
+        let on_hold = posthouse_archive::MailboxHolds::for_account(&self.0, owner).any()
+            || self.0.retention(owner).is_err();
         posthouse_store::DeletedItemRetention { days: self.0.recovery_days(owner), on_hold }
     }
 }

@@ -121,11 +121,10 @@ impl AccessRules {
     }
 
     pub(crate) fn load(directory: &dyn DirectoryAccess, documents: RuleDocuments) -> Self {
-        let parse_rule = |(_, text): &(Vec<u8>, Arc<str>)| {
-            let rule = serde_json::from_str(text).unwrap_or_else(|error| {
-                tracing::error!(target: "error", %error, "an access rule cannot be read: nobody is let in by it");
-                AccessRule::default()
-            });
+        let parse_rule = |(key, text): &(Vec<u8>, Arc<str>)| {
+            // The default rule admits nobody.
+            let rule: AccessRule =
+                directory.decode(AccessRule::SPACE, key, text).unwrap_or_default();
             let plain = rule.networks.iter().map(|text| directory.expand_network_groups(text));
             let networks = plain.flat_map(|list| parse_networks(&list).unwrap_or_default());
             let networks = networks.map(Network).collect();

@@ -140,7 +140,8 @@ pub(crate) fn may_act_as(
     if delegates::is_delegate(ctx, account, target.id) {
         return true;
     }
-    let granted = |id: AccountId| ctx.directory.get::<StoredProxyGrant>(id).map(ProxyGrant::from);
+    let granted =
+        |id: AccountId| ctx.directory.get::<StoredProxyGrant>(id).ok()?.map(ProxyGrant::from);
     std::iter::once(account)
         .chain(ctx.directory.groups(account))
         .filter_map(granted)

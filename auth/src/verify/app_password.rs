@@ -164,7 +164,11 @@ impl AuthContext {
         let documents = self.directory.documents(DocumentSpace::Credential, account.0.as_bytes());
         let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
             let id = credential_id(&key).filter(|id| id.0.as_u128() > fixed::MAX_FIXED)?;
-            Some((id, serde_json::from_str(&text).ok()?))
+            // Certificates also have random ids.
+            if super::certificates::is_certificate(&text) {
+                return None;
+            }
+            Some((id, self.directory.decode(DocumentSpace::Credential, &key, &text).ok()?))
         };
         documents.into_iter().filter_map(read).collect()
     }

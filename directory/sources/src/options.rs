@@ -144,12 +144,9 @@ impl SourceOptions {
 
     /// Loads the options of a source, or returns the defaults if none are stored.
     pub fn load(directory: &Directory, source: SourceId) -> Result<Self, OptionsError> {
-        match directory.document(DocumentSpace::SourceOptions, source.0.as_bytes()) {
-            None => Ok(Self::default()),
-            Some(text) => {
-                serde_json::from_str(&text).map_err(|e| OptionsError::Unreadable(e.to_string()))
-            }
-        }
+        let stored =
+            directory.get(source).map_err(|error| OptionsError::Unreadable(error.to_string()))?;
+        Ok(stored.unwrap_or_default())
     }
 
     /// Returns the configured Kerberos realm, or the default for the directory's domain.

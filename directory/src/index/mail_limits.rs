@@ -1,20 +1,27 @@
 //! Enforces the limits that restrict users to mail within their own domain.
 
 use super::Index;
-use crate::{AccountId, DeliveryTarget, DocumentSpace, MailLimitViolations, MailLimits};
+use crate::{
+    AccountId, DeliveryTarget, DocumentSpace, MailLimitViolations, MailLimits, UnreadableDocument,
+};
 
 impl Index {
     /// Returns the limits set directly on an account.
-    pub(crate) fn own_mail_limits(&self, account: AccountId) -> MailLimits {
-        self.get(account).unwrap_or_default()
+    pub(crate) fn own_mail_limits(
+        &self,
+        account: AccountId,
+    ) -> Result<MailLimits, UnreadableDocument> {
+        Ok(self.get(account)?.unwrap_or_default())
     }
 
     /// Returns a user's effective limits, including those of direct and nested groups.
-    pub(crate) fn mail_limits(&self, user: AccountId) -> MailLimits {
-        let own = self.own_mail_limits(user);
-        let by_group =
-            || self.groups(user).iter().any(|id| self.own_mail_limits(*id).own_domain_only);
-        MailLimits { own_domain_only: own.own_domain_only || by_group(), ..own }
+    pub(crate) fn mail_limits(&self, user: AccountId) -> Result<MailLimits, UnreadableDocument> {
+        let mut limits = self.own_mail_limits(user)?;
+        for group in self.groups(user) {
+            limits.own_domain_only =
+                limits.own_domain_only || self.own_mail_limits(group)?.own_domain_only;
+        }
+        Ok(limits)
     }
 
     /// See [`crate::Directory::apply_mail_limits`].
@@ -22,15 +29,20 @@ impl Index {
         &self,
         sender: Option<AccountId>,
         targets: &mut Vec<DeliveryTarget>,
-    ) -> MailLimitViolations {
+    ) -> Result<MailLimitViolations, UnreadableDocument> {
         let mut limited = MailLimitViolations::default();
         if self.documents.get(&DocumentSpace::MailLimits).is_none_or(|all| all.is_empty()) {
-            return limited;
+            return Ok(limited);
         }
         let domain = |id| self.view(id).map(|account| account.domain);
         let from = sender.and_then(domain);
-        let sender_limited = sender.is_some_and(|id| self.mail_limits(id).own_domain_only);
-        targets.retain(|target| {
+        let is_limited = |account: Option<AccountId>| {
+            account
+                .map_or(Ok(false), |id| self.mail_limits(id).map(|limits| limits.own_domain_only))
+        };
+        let sender_limited = is_limited(sender)?;
+        let mut allowed = Vec::with_capacity(targets.len());
+        for target in targets.iter() {
             let (mailbox, target_domain) = match target {
                 DeliveryTarget::Mailbox(id) => (Some(*id), domain(*id)),
                 // A remote target in a local domain is a room, or a user whose mailbox is still on
@@ -40,13 +52,17 @@ impl Index {
                 }
             };
             if from.is_some() && target_domain == from {
-                return true;
+                allowed.push(target.clone());
+                continue;
             }
-            let recipient_limited = mailbox.is_some_and(|id| self.mail_limits(id).own_domain_only);
+            let recipient_limited = is_limited(mailbox)?;
             limited.sender |= sender_limited;
             limited.recipient |= recipient_limited;
-            !(sender_limited || recipient_limited)
-        });
-        limited
+            if !(sender_limited || recipient_limited) {
+                allowed.push(target.clone());
+            }
+        }
+        *targets = allowed;
+        Ok(limited)
     }
 }

@@ -9,9 +9,9 @@ use crate::{
 };
 
 impl Index {
-    /// Returns the Send As permission of a group.
+    /// Returns the Send As permission of a group. An unreadable permission grants nothing.
     pub(crate) fn send_as(&self, group: AccountId) -> SendAs {
-        self.get(group).unwrap_or_default()
+        self.get(group).ok().flatten().unwrap_or_default()
     }
 
     /// Returns `local` if it is a known address, and otherwise its longest known base without the

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::Index;
-use crate::{AccountId, SenderRestrictions, SourceAttributes};
+use crate::{AccountId, SenderRestrictions, SourceAttributes, UnreadableDocument};
 
 impl Index {
     /// Returns the mail attributes that the account's source defines.
@@ -19,31 +19,39 @@ impl Index {
     pub(crate) fn local_sender_restrictions(
         &self,
         account: AccountId,
-    ) -> Option<SenderRestrictions> {
+    ) -> Result<Option<SenderRestrictions>, UnreadableDocument> {
         self.get(account)
     }
 
     /// Returns the effective restrictions: the administrator's, or else the source's.
-    pub(crate) fn sender_restrictions(&self, account: AccountId) -> SenderRestrictions {
-        let from_source = || {
-            self.source_attributes(account)
-                .map(|from_source| from_source.sender_restrictions.clone())
-        };
-        self.local_sender_restrictions(account).or_else(from_source).unwrap_or_default()
+    pub(crate) fn sender_restrictions(
+        &self,
+        account: AccountId,
+    ) -> Result<SenderRestrictions, UnreadableDocument> {
+        match self.local_sender_restrictions(account)? {
+            Some(local) => Ok(local),
+            None => {
+                Ok(self.get::<SourceAttributes>(account)?.unwrap_or_default().sender_restrictions)
+            }
+        }
     }
 
-    fn accepts_sender(&self, account: AccountId, sender: Option<AccountId>) -> bool {
-        let restrictions = self.sender_restrictions(account);
+    fn accepts_sender(
+        &self,
+        account: AccountId,
+        sender: Option<AccountId>,
+    ) -> Result<bool, UnreadableDocument> {
+        let restrictions = self.sender_restrictions(account)?;
         if restrictions.is_unrestricted() {
-            return true;
+            return Ok(true);
         }
         let Some(sender) = sender else {
-            return !restrictions.authenticated_only && restrictions.only.is_none();
+            return Ok(!restrictions.authenticated_only && restrictions.only.is_none());
         };
         let groups = self.groups(sender);
         let is_among =
             |list: &[AccountId]| list.iter().any(|id| *id == sender || groups.contains(id));
-        restrictions.only.is_none_or(|only| is_among(&only)) && !is_among(&restrictions.never)
+        Ok(restrictions.only.is_none_or(|only| is_among(&only)) && !is_among(&restrictions.never))
     }
 
     /// See [`crate::Directory::restricted_recipient`].
@@ -51,25 +59,30 @@ impl Index {
         &self,
         address: &str,
         sender: Option<AccountId>,
-    ) -> Option<AccountId> {
-        let (domain, name) = self.effective_address(address)?;
+    ) -> Result<Option<AccountId>, UnreadableDocument> {
+        let Some((domain, name)) = self.effective_address(address) else { return Ok(None) };
         let aliases = self.aliases.get((domain, name.as_str()));
         if aliases.iter().any(|id| self.enabled_alias(*id).is_some()) {
-            return None;
+            return Ok(None);
         }
-        self.recipients(domain, &name).find(|id| !self.accepts_sender(*id, sender))
+        for id in self.recipients(domain, &name) {
+            if !self.accepts_sender(id, sender)? {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::{
-        Change, SenderRestrictions, SourceAttributes,
-        testing::{TestDirectory, alias, group, id, user},
+        Change, DocumentSpace, SenderRestrictions, SourceAttributes, UnreadableDocument,
+        testing::{OTHER, TestDirectory, alias, group, id, user},
     };
 
     fn is_restricted(fixture: &TestDirectory, address: &str, sender: Option<u128>) -> bool {
-        fixture.shared.index.read().restricted_recipient(address, sender.map(id)).is_some()
+        fixture.shared.index.read().restricted_recipient(address, sender.map(id)).unwrap().is_some()
     }
 
     #[test]
@@ -131,5 +144,42 @@ mod tests {
         assert!(is_restricted(&fixture, "staff@example.test", None));
         fixture.ok(Change::RemoveAccount(id(20)));
         assert!(fixture.shared.index.read().source_attributes(id(20)).is_none());
+    }
+
+    #[test]
+    fn unreadable_restrictions_are_reported_until_they_are_replaced() {
+        for space in [DocumentSpace::SenderRestrictions, DocumentSpace::SourceAttributes] {
+            let mut fixture = TestDirectory::new();
+            fixture.ok(Change::SetLevel(8));
+            fixture.put(group(20, "Staff", &["staff"], &[]));
+            let shared = fixture.shared.clone();
+            let reported = || {
+                let index = shared.index.read();
+                shared.unreadable.current(|space, key| index.document(space, key))
+            };
+            let key = id(20).0.as_bytes().to_vec();
+            let put = |text: &str| Change::PutDocument {
+                space,
+                key: key.clone(),
+                value: Some(text.to_owned()),
+            };
+            fixture.ok(put(r#""a secret""#));
+
+            let error =
+                shared.index.read().restricted_recipient("staff@example.test", None).unwrap_err();
+            assert_eq!(error, UnreadableDocument { space, key: key.clone() });
+            let message = error.to_string();
+            assert!(
+                message.contains(&id(20).0.to_string()) && !message.contains("secret"),
+                "{message}"
+            );
+            // The removal of a domain rebuilds the index.
+            fixture.ok(Change::RemoveDomain(OTHER));
+            assert_eq!(reported(), [error]);
+
+            fixture.ok(put("{}"));
+            assert!(reported().is_empty());
+            assert!(!is_restricted(&fixture, "staff@example.test", None));
+        }
     }
 }

@@ -30,23 +30,20 @@ pub(super) struct SharingIndex {
 }
 
 impl SharingIndex {
-    pub(super) fn put_document(&mut self, space: DocumentSpace, key: &[u8], text: Option<&str>) {
-        if space == DocumentSpace::Share
-            && let Some((owner, folder, grantee)) = parse_key(key)
-        {
-            match text.and_then(|text| serde_json::from_str(text).ok()) {
-                Some(access) => self.shares.insert((grantee, owner, folder), access),
-                None => self.shares.remove(&(grantee, owner, folder)),
-            };
-        }
-        if space == DocumentSpace::Delegate
-            && let Some(Delegate { owner, delegate: grantee }) = Delegate::from_key(key)
-        {
-            match text {
-                Some(_) => self.delegates.insert((grantee, owner)),
-                None => self.delegates.remove(&(grantee, owner)),
-            };
-        }
+    pub(super) fn set_share(&mut self, key: &[u8], access: Option<ShareAccess>) {
+        let Some((owner, folder, grantee)) = parse_key(key) else { return };
+        match access {
+            Some(access) => self.shares.insert((grantee, owner, folder), access),
+            None => self.shares.remove(&(grantee, owner, folder)),
+        };
+    }
+
+    pub(super) fn set_delegate(&mut self, key: &[u8], granted: bool) {
+        let Some(Delegate { owner, delegate }) = Delegate::from_key(key) else { return };
+        match granted {
+            true => self.delegates.insert((delegate, owner)),
+            false => self.delegates.remove(&(delegate, owner)),
+        };
     }
 
     pub(super) fn set_source_delegates(
@@ -168,9 +165,15 @@ impl Index {
             && self.principals_of(user).iter().any(is_delegate)
     }
 
-    /// Returns the resource's booking policy, or the default policy.
+    /// Returns the resource's booking policy, or the default policy. If the policy is unreadable,
+    /// every request needs the approval of a manager.
     pub(crate) fn booking_policy(&self, room: AccountId) -> BookingPolicy {
-        self.get(room).unwrap_or_default()
+        match self.get(room) {
+            Ok(policy) => policy.unwrap_or_default(),
+            Err(_) => {
+                BookingPolicy { window_days: None, bookers: Some(Vec::new()), ask_managers: true }
+            }
+        }
     }
 
     /// See [`crate::Directory::may_book`].

@@ -13,8 +13,8 @@ use crate::{
 type Result<T> = std::result::Result<T, MachineError>;
 
 /// Builds the complete index.
-pub(super) fn build_index(db: &Connection) -> Result<Index> {
-    let mut index = Index::default();
+pub(super) fn build_index(db: &Connection, shared: &SharedIndex) -> Result<Index> {
+    let mut index = Index::new(shared.unreadable.clone());
     index.set_domains(rows::all(db, "domain")?);
     // Documents are loaded first, because accounts are also indexed by their source attributes.
     let mut statement = db.prepare("select space, key, value from document")?;
@@ -86,7 +86,7 @@ pub(super) fn update_index(
 ) -> Result<()> {
     if effect.domains {
         // Domain names affect every entry. Domain changes are rare, so the index is simply rebuilt.
-        let fresh = build_index(db)?;
+        let fresh = build_index(db, shared)?;
         *shared.index.write() = fresh;
     } else {
         update_incrementally(db, shared, effect)?;

@@ -449,7 +449,7 @@ fn domain_appearance_inherits_global_and_is_removed_with_domain() {
     fixture.ok(own.set(Some(OTHER)));
     fixture.ok(Appearance::set_logo(Some(OTHER), Some("picture")));
     let configured =
-        |scope| fixture.shared.index.read().get::<Appearance>(scope).unwrap_or_default();
+        |scope| fixture.shared.index.read().get::<Appearance>(scope).unwrap().unwrap_or_default();
     let both = configured(Some(OTHER)).with_defaults(configured(None));
     let notice = global.notice.clone();
     assert_eq!(both, Appearance { notice, allow: allow(Some(true), Some(false)), ..own });
@@ -546,7 +546,8 @@ fn mail_limits_apply_to_members_and_are_removed_with_account() {
     assert_eq!(inside.set(id(21)).level(), 6, "no older program knows them");
     let limited = |fixture: &TestDirectory, sender: Option<u128>, target: DeliveryTarget| {
         let mut targets = vec![target];
-        let limited = fixture.shared.index.read().apply_mail_limits(sender.map(id), &mut targets);
+        let limited =
+            fixture.shared.index.read().apply_mail_limits(sender.map(id), &mut targets).unwrap();
         assert_eq!(targets.is_empty(), limited.any());
         (limited.sender, limited.recipient)
     };
@@ -561,14 +562,14 @@ fn mail_limits_apply_to_members_and_are_removed_with_account() {
     }
     let own = MailLimits { message_bytes: Some(7), ..inside };
     fixture.ok(own.set(id(10)));
-    assert_eq!(fixture.shared.index.read().mail_limits(id(10)), own);
+    assert_eq!(fixture.shared.index.read().mail_limits(id(10)).unwrap(), own);
     fixture.ok(Change::RemoveAccount(id(10)));
-    assert_eq!(fixture.shared.index.read().own_mail_limits(id(10)), MailLimits::default());
+    assert_eq!(fixture.shared.index.read().own_mail_limits(id(10)).unwrap(), MailLimits::default());
     // The stored JSON format must stay readable.
     fixture.ok(Change::PutDocument {
         space: DocumentSpace::MailLimits,
         key: id(11).0.as_bytes().to_vec(),
         value: Some(r#"{"own_domain_only":true,"later":1}"#.into()),
     });
-    assert_eq!(fixture.shared.index.read().own_mail_limits(id(11)), inside);
+    assert_eq!(fixture.shared.index.read().own_mail_limits(id(11)).unwrap(), inside);
 }

@@ -51,7 +51,7 @@ fn is_active_now(parts: &NodeState, poll: &EtrnServer) -> bool {
     if poll.disabled || poll.during.is_empty() {
         return !poll.disabled;
     }
-    let range = parts.directory.time_range(&poll.during);
+    let range = parts.directory.time_range(&poll.during).ok().flatten();
     let times = range.and_then(|range| TimeSchedule::parse(&range.times).ok());
     times.zip(to_local_time(parts.env.clock.now())).is_some_and(|(times, now)| times.contains(now))
 }

@@ -96,9 +96,9 @@ impl AuthContext {
         if grant.password != verifier_hash(&account) {
             return Err(SessionEndReason::PasswordChanged);
         }
-        let epoch: SessionEpoch =
-            self.credential(grant.account, fixed::SESSIONS).unwrap_or_default();
-        if epoch.epoch != grant.epoch {
+        // An unreadable epoch may have revoked this session.
+        let epoch = self.try_credential::<SessionEpoch>(grant.account, fixed::SESSIONS);
+        if epoch.map(|epoch| epoch.unwrap_or_default().epoch) != Ok(grant.epoch) {
             return Err(SessionEndReason::SignedOut);
         }
         if let Some(id) = grant.credential

@@ -66,7 +66,8 @@ impl SessionTimeouts {
         domain: DomainId,
         computer: DeviceKind,
     ) -> Self {
-        let configured = |scope| directory.get::<Appearance>(scope).unwrap_or_default();
+        let configured =
+            |scope| directory.get::<Appearance>(scope).ok().flatten().unwrap_or_default();
         let own = configured(Some(domain)).with_defaults(configured(None));
         let length =
             directory.integer(key::WEB_SESSION).min(own.session_seconds.unwrap_or(u64::MAX));

@@ -79,7 +79,8 @@ impl RealmConfig {
     /// briefly.
     pub(crate) fn update(&self, directory: &dyn DirectoryAccess) {
         let of = |spec: &Arc<SourceSpec>| {
-            let options = directory.get::<SourceOptions>(spec.id);
+            // Unreadable options may name another realm, so the source is skipped.
+            let options = directory.get::<SourceOptions>(spec.id).ok()?;
             let realm = options.unwrap_or_default().realm_for(&spec.directory_domain);
             let hosts = join::configured_hosts(spec);
             (spec.kind != SourceKind::Ldap && !hosts.is_empty()).then_some((realm, hosts))

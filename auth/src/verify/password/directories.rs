@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{Account, AccountOrigin, DocumentSpace, SourceSpec};
+use posthouse_directory::{Account, AccountOrigin, SourceSpec};
 use posthouse_sources::SourceOptions;
 use tokio::sync::Semaphore;
 
@@ -40,11 +40,10 @@ pub(crate) fn source_options(
     ctx: &AuthContext,
     source: &SourceSpec,
 ) -> Result<SourceOptions, VerifyError> {
-    match ctx.directory.document(DocumentSpace::SourceOptions, source.id.0.as_bytes()) {
-        None => Ok(SourceOptions::default()),
-        Some(text) => serde_json::from_str(&text)
-            .map_err(|e| VerifyError::misconfigured(format!("the mapping of the source: {e}"))),
-    }
+    let stored = ctx.directory.get::<SourceOptions>(source.id);
+    stored
+        .map(Option::unwrap_or_default)
+        .map_err(|error| VerifyError::misconfigured(error.to_string()))
 }
 
 pub(crate) fn account_source(ctx: &AuthContext, account: &Account) -> Option<Arc<SourceSpec>> {

@@ -69,8 +69,10 @@ impl<'a> BatchProposer<'a> {
         let published = mail.published;
         self.extra_changes
             .extend(published.map(|published| Change::SetPublished { account, published }));
-        if let Some(message_bytes) = mail.max_send_size {
-            let own = self.directory.own_mail_limits(account);
+        // Unreadable limits are left to the administrator, because replacing them could lift a restriction.
+        if let Some(message_bytes) = mail.max_send_size
+            && let Ok(own) = self.directory.own_mail_limits(account)
+        {
             let limits = MailLimits { message_bytes: Some(message_bytes), ..own };
             self.extra_changes.push(limits.set(account));
         }

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::{PathFlags, Resolver};
 use crate::{
     AccountId, AccountView, DeliveryTarget, DomainId, Forward, ForwardTo, LeaverMail, LeaverPolicy,
-    QueuedRecipientFlags, Resolution,
+    QueuedRecipientFlags, Resolution, UnreadableDocument,
     claim::{DomainLookup, ParsedAddress, parse_address},
     index::Index,
     name,
@@ -22,8 +22,11 @@ const MAX_FORWARDS: usize = 8;
 
 impl Index {
     /// Returns the leaver policy of a domain.
-    pub(crate) fn leaver_policy(&self, domain: DomainId) -> LeaverPolicy {
-        self.get(domain).unwrap_or_default()
+    pub(crate) fn leaver_policy(
+        &self,
+        domain: DomainId,
+    ) -> Result<LeaverPolicy, UnreadableDocument> {
+        Ok(self.get(domain)?.unwrap_or_default())
     }
 
     /// Returns whether mail already accepted for a mailbox stays there even though new mail for its
@@ -35,7 +38,10 @@ impl Index {
     }
 
     /// Returns the user's override of the domain's leaver policy.
-    pub(crate) fn leaver_mail(&self, account: AccountId) -> Option<LeaverMail> {
+    pub(crate) fn leaver_mail(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<LeaverMail>, UnreadableDocument> {
         self.get(account)
     }
 
@@ -85,8 +91,14 @@ impl Resolver<'_> {
                 _ => self.add(DeliveryTarget::Mailbox(account.id)),
             };
         }
-        let policy = index.leaver_policy(account.domain);
-        let mail = match (index.leaver_mail(account.id), source_forward) {
+        let (Ok(policy), Ok(own)) =
+            (index.leaver_policy(account.domain), index.leaver_mail(account.id))
+        else {
+            // Unlike a forward or a rejection, delivery to the mailbox can be corrected afterwards.
+            self.trace(account.name, "the leaver policy is unreadable; the mail is kept".into());
+            return self.add(DeliveryTarget::Mailbox(account.id));
+        };
+        let mail = match (own, source_forward) {
             // The source's forward applies to a leaver unless the domain's policy specifies another
             // action.
             (None, Some(forward)) if policy.mail == LeaverMail::Keep => {

@@ -173,9 +173,9 @@ fn queued_mail_is_not_alias_expanded_again() {
 fn policy_is_removed_with_account_and_invalid_policy_keeps_mail() {
     let mut fixture = fixture();
     fixture.ok(LeaverMail::set(id(11), Some(&LeaverMail::Reject)));
-    assert_eq!(fixture.shared.index.read().leaver_mail(id(11)), Some(LeaverMail::Reject));
+    assert_eq!(fixture.shared.index.read().leaver_mail(id(11)).unwrap(), Some(LeaverMail::Reject));
     fixture.ok(Change::RemoveAccount(id(11)));
-    assert_eq!(fixture.shared.index.read().leaver_mail(id(11)), None);
+    assert_eq!(fixture.shared.index.read().leaver_mail(id(11)).unwrap(), None);
     let key = DOMAIN.0.as_bytes().to_vec();
     let value = Some(r#"{"mail":"of a later release"}"#.to_owned());
     fixture.ok(Change::PutDocument { space: crate::DocumentSpace::LeaverPolicy, key, value });

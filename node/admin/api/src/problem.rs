@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_types::API_PREFIX;
-use posthouse_directory::{ChangeError, ChangeRefusedError};
+use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
 use posthouse_store::{Refusal, StoreError};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -114,6 +114,13 @@ impl From<ChangeError> for Problem {
                     .remedy("Wait until the other nodes can be reached, or change it there.")
             }
         }
+    }
+}
+
+impl From<UnreadableDocument> for Problem {
+    fn from(error: UnreadableDocument) -> Self {
+        Self::new(StatusCode::CONFLICT, "unreadable_document", error.to_string())
+            .remedy(UnreadableDocument::REMEDY)
     }
 }
 

@@ -78,6 +78,8 @@ replies! {
     OutboundLimitExceeded = 451, "4.7.1", "you have written to too many recipients outside: try again later, or ask your administrator";
     /// The store has no quorum or no leader, or a disk has failed.
     StoreUnavailable = 451, "4.3.0", "mail storage is not available at the moment, try again";
+    /// A stored restriction, route or filter setting is unreadable.
+    ConfigurationError = 451, "4.3.5", "server configuration error, try again later";
     /// The disk is full.
     DiskFull = 452, "4.3.1", "the disk is full or does not work, try again later";
     /// The user has reached the limit on held messages.

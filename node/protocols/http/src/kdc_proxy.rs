@@ -148,7 +148,7 @@ impl KdcProxy {
 
     /// Returns the realm configured for a source, or else its domain name.
     fn realm(&self, source: &SourceSpec) -> String {
-        let given = self.directory.get::<SourceOptions>(source.id);
+        let given = self.directory.get::<SourceOptions>(source.id).ok().flatten();
         match given.map(|options| options.realm.trim().to_owned()) {
             Some(realm) if !realm.is_empty() => realm,
             _ => source.directory_domain.trim_end_matches('.').to_owned(),

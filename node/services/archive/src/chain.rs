@@ -117,7 +117,7 @@ impl Archive {
             ));
         }
         let SealState { seal, erased: allowed, announced, .. } =
-            SealState::load(&self.directory, volume.id);
+            SealState::load(&self.directory, volume.id)?;
         // Earlier erasures were checked before they were sealed.
         let sealed = seal.map_or(0, |seal| seal.number);
         let forged = (chain.erasures.iter())
@@ -161,7 +161,7 @@ impl Archive {
     ) -> Result<VerificationReport> {
         // The seal is read before the volume, because a newer seal would refer to a record outside
         // the checked range.
-        let seals = SealState::load(&self.directory, id)
+        let seals = SealState::load(&self.directory, id)?
             .seal
             .into_iter()
             .chain(external_seals.iter().cloned());

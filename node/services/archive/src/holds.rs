@@ -60,13 +60,9 @@ impl Hold {
 
 /// Returns all holds with their ids. A hold that cannot be parsed covers all mail.
 pub fn holds(directory: &Directory) -> Vec<(Uuid, Hold)> {
-    let unreadable = || Hold { reason: "it cannot be read".into(), ..Hold::default() };
-    let all = directory.documents(DocumentSpace::Hold, &[]).into_iter();
-    all.map(|(key, text)| {
-        let id = Uuid::from_slice(&key).unwrap_or_default();
-        (id, serde_json::from_str(&text).unwrap_or_else(|_| unreadable()))
-    })
-    .collect()
+    let unreadable = |_| Hold { reason: "it cannot be read".into(), ..Hold::default() };
+    let all = directory.scan::<Hold>(&[]).into_iter();
+    all.map(|(id, hold)| (id, hold.unwrap_or_else(unreadable))).collect()
 }
 
 /// The holds on one mailbox.
@@ -79,10 +75,13 @@ impl MailboxHolds {
     pub fn for_account(directory: &Directory, account: AccountId) -> Self {
         // A hold names one account, but several retained mailboxes may have had its address.
         let retained = directory.retained_mailbox(account);
-        let had_address = |address: &String| {
-            retained.as_ref().is_some_and(|retained| {
+        let had_address = |address: &String| match &retained {
+            Ok(Some(retained)) => {
                 retained.addresses.contains(address) || retained.guess == *address
-            })
+            }
+            Ok(None) => false,
+            // An unreadable record may list any address.
+            Err(_) => true,
         };
         let applies = |hold: &Hold| {
             hold.is_global()

@@ -21,7 +21,7 @@ mod tests;
 mod views;
 
 use posthouse_cluster::Environment;
-use posthouse_directory::{ChangeError, Directory};
+use posthouse_directory::{ChangeError, Directory, UnreadableDocument};
 use posthouse_store::{StoreError, Stores};
 
 pub use chain::VerificationReport;
@@ -48,6 +48,9 @@ pub struct Archive {
 /// The reason why an archive operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
+    /// A stored document that the operation depends on is unreadable.
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableDocument),
     /// The object does not exist, or the caller may not access it.
     #[error("there is no such thing in the archive")]
     NotFound,

@@ -57,7 +57,7 @@ impl Archive {
             if erased == 0 && !self.expired_records(&batch, now).0.is_empty() {
                 // The chain is verified first, so that an attacker cannot get a record erased by
                 // backdating it.
-                let seal = SealState::load(&self.directory, volume.id).seal;
+                let seal = SealState::load(&self.directory, volume.id)?.seal;
                 if let Some(problem) =
                     self.verify_chain(volume, 1, seal.as_slice()).await?.problems.first()
                 {
@@ -66,7 +66,7 @@ impl Archive {
             }
             let (numbers, gaps) = self.expired_records(&batch, now);
             if !numbers.is_empty() {
-                let mut sealing = SealState::load(&self.directory, volume.id);
+                let mut sealing = SealState::load(&self.directory, volume.id)?;
                 // An erasure that failed earlier is announced again, but not counted twice.
                 if sealing.announced.insert(erasure_hash(&gaps)) {
                     sealing.erased += numbers.len() as u64;
@@ -82,7 +82,7 @@ impl Archive {
                     .await?;
                 if sealing.announced.len() >= MAX_UNSEALED_ERASURES {
                     self.seal(self.volume(volume.id).await?).await?;
-                    if !SealState::load(&self.directory, volume.id).problem.is_empty() {
+                    if !SealState::load(&self.directory, volume.id)?.problem.is_empty() {
                         break;
                     }
                 }

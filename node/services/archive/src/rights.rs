@@ -19,9 +19,9 @@ impl Document for SearchRight {
 }
 
 impl SearchRight {
-    /// Returns an account's right, if it has one.
+    /// Returns an account's right, if it has one. An unreadable right grants nothing.
     pub fn for_account(directory: &Directory, account: AccountId) -> Option<Self> {
-        directory.get(account)
+        directory.get(account).ok().flatten()
     }
 
     /// Returns all accounts that have the right.

@@ -5,8 +5,6 @@ use posthouse_store::{ArchiveEnvelope, Direction};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-const RULES_KEY: [u8; 16] = [0; 16];
-
 /// All archiving rules. Without any, nothing is archived.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -52,10 +50,7 @@ pub fn is_enabled(directory: &Directory) -> bool {
 impl ArchivePolicy {
     /// Loads the current rules. If they cannot be parsed, all mail is archived indefinitely.
     pub fn load(directory: &Directory) -> Self {
-        let Some(text) = directory.document(DocumentSpace::Archive, &RULES_KEY) else {
-            return Self::default();
-        };
-        serde_json::from_str(&text).unwrap_or_else(|_| Self::everything())
+        directory.get(Uuid::nil()).map_or_else(|_| Self::everything(), Option::unwrap_or_default)
     }
 
     /// Returns rules that archive all mail indefinitely.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_directory::{Actor, Change, Directory, Document, DocumentSpace};
+use posthouse_directory::{Actor, Change, Directory, Document, DocumentSpace, UnreadableDocument};
 use posthouse_store::{ArchiveChange, ChainGap, MailboxId, Volume};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -51,15 +51,15 @@ pub(crate) fn erasure_hash(gaps: &[ChainGap]) -> String {
 }
 
 impl SealState {
-    pub fn load(directory: &Directory, volume: MailboxId) -> Self {
-        directory.get(volume.0).unwrap_or_default()
+    pub fn load(directory: &Directory, volume: MailboxId) -> Result<Self, UnreadableDocument> {
+        Ok(directory.get(volume.0)?.unwrap_or_default())
     }
 
-    /// Returns the state of every volume that has one, including volumes that no store holds.
-    pub fn all(directory: &Directory) -> Vec<(MailboxId, Self)> {
+    /// Returns every volume that has a state, including volumes that no store holds.
+    pub fn volumes(directory: &Directory) -> Vec<MailboxId> {
         let all = directory.documents(DocumentSpace::Archive, &[]).into_iter();
         let ids = all.filter_map(|(key, _)| Uuid::from_slice(&key).ok()).map(MailboxId);
-        ids.filter(|id| id.is_archive()).map(|id| (id, Self::load(directory, id))).collect()
+        ids.filter(|id| id.is_archive()).collect()
     }
 }
 
@@ -78,7 +78,7 @@ impl Archive {
 
     pub(crate) async fn record_problem(&self, volume: MailboxId, problem: &str) -> Result<()> {
         tracing::error!(target: "security", volume = %volume.0.simple(), "the archive is not what it was: {problem}");
-        let before = SealState::load(&self.directory, volume);
+        let before = SealState::load(&self.directory, volume)?;
         if before.problem == problem {
             return Ok(());
         }
@@ -89,7 +89,7 @@ impl Archive {
     /// Seals the records added since the last seal, provided that the last seal is still valid. A
     /// new seal must not conceal tampering.
     pub(crate) async fn seal(&self, volume: Volume) -> Result<()> {
-        let before = SealState::load(&self.directory, volume.id);
+        let before = SealState::load(&self.directory, volume.id)?;
         let sealed = before.seal.as_ref().map_or(0, |seal| seal.number);
         let is_healthy = before.problem.is_empty();
         if sealed == volume.last && is_healthy {

@@ -1,8 +1,13 @@
 //! Errors of backup and restore.
 
+use posthouse_directory::UnreadableDocument;
+
 /// The reason why a backup could not be created or used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BackupError {
+    /// A stored document that the operation depends on is unreadable.
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableDocument),
     /// The input does not start with a backup header.
     #[error("this is no backup of Posthouse")]
     NotABackup,

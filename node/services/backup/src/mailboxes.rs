@@ -1,7 +1,7 @@
 //! Lists the mailboxes to back up, for both single-file backups and restore points.
 
 use posthouse_cluster::GroupId;
-use posthouse_directory::{Account, DomainId};
+use posthouse_directory::{Account, DomainId, RetainedMailbox};
 use posthouse_store::MailboxId;
 
 use crate::{BackupError, MailboxOwner, NodeState, OwnerKind};
@@ -37,7 +37,9 @@ pub(crate) async fn list(parts: &NodeState) -> (Vec<ListedMailbox>, Option<Backu
         directory.users().map(|user| from_account(&user, OwnerKind::User)).collect();
     let rooms = directory.rooms().into_iter().filter_map(|id| directory.account(id));
     all.extend(rooms.map(|room| from_account(&room, OwnerKind::Room)));
-    for (id, kept) in directory.retained_mailboxes() {
+    for (id, kept) in directory.scan::<RetainedMailbox>(&[]) {
+        // A mailbox whose record is unreadable is backed up under its id.
+        let kept = kept.unwrap_or_default();
         let (address, domain) = (kept.label(id), domain(kept.domain));
         let owner =
             MailboxOwner { kind: OwnerKind::Retained, address, name: kept.display_name, domain };

@@ -103,7 +103,7 @@ impl BackupPlans {
     }
 
     pub(crate) fn plan(&self, id: Uuid) -> Result<BackupPlan> {
-        self.directory.get(id).ok_or(BackupError::NotFound("plan"))
+        self.directory.get(id)?.ok_or(BackupError::NotFound("plan"))
     }
 
     /// Returns all plans, sorted by name.
@@ -297,9 +297,11 @@ impl BackupPlans {
 
     /// Removes a plan and stops its running job. The backups stay on the target.
     pub async fn remove(&self, actor: Actor, id: Uuid) -> Result<()> {
-        let key = self.plan(id)?.id.as_bytes().to_vec();
+        if !self.directory.contains::<BackupPlan>(id) {
+            return Err(BackupError::NotFound("plan"));
+        }
         let mut all = self.clear_state(id);
-        all.push(Change::PutDocument { space: DocumentSpace::BackupPlan, key, value: None });
+        all.push(Change::remove::<BackupPlan>(id));
         self.change(actor, all).await
     }
 

@@ -35,19 +35,19 @@ pub use sender_lists::{
 pub use user_rules::{Action, OutOfOffice, UserRule, UserRules};
 
 /// Describes the rules and sender lists that refer to a network group. The group cannot be deleted
-/// while there are any. Per-user lists are not counted.
+/// while there are any. Per-user lists and unreadable documents are not counted.
 pub fn network_group_references(directory: &Directory, name: &str) -> Vec<String> {
     let name = name.to_lowercase();
     let names = |list: &String| {
         network_group_names(list).is_ok_and(|all| all.iter().any(|one| one.to_lowercase() == name))
     };
-    let mut rules = mail_rules(directory);
+    let mut rules = mail_rules(directory).unwrap_or_default();
     rules.retain(|rule| {
         rule.conditions.iter().any(|one| one.tests_field("client") && names(&one.text))
     });
     let domains = directory.domains();
     let owners = domains.iter().map(|domain| domain.id.0).chain([Uuid::nil()]);
-    let mut lists = owners.map(|owner| sender_list(directory, owner));
+    let mut lists = owners.filter_map(|owner| sender_list(directory, owner).ok());
     let is_listed = lists.any(|list| list.allow.iter().chain(&list.block).any(names));
     let rules = rules.into_iter().map(|rule| format!("the mail rule {:?}", rule.name));
     rules.chain(is_listed.then(|| "a list of senders".to_owned())).collect()

@@ -5,7 +5,9 @@ use std::collections::HashSet;
 
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{GroupId, Timestamp};
-use posthouse_directory::{AccountId, Actor, Change, ChangeError, Directory, DocumentSpace};
+use posthouse_directory::{
+    AccountId, Actor, Change, ChangeError, Directory, DocumentSpace, UnreadableDocument,
+};
 use posthouse_import::{
     Listing,
     files::{FileOwner, discover_owners},
@@ -41,6 +43,9 @@ const MAX_TEXT: usize = 1000;
 /// An error from an administrative operation.
 #[derive(Debug, thiserror::Error)]
 pub enum MigrationError {
+    /// A stored document that the operation depends on is unreadable.
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableDocument),
     /// The migration, or the user in it, does not exist.
     #[error("there is no such {0}")]
     NotFound(&'static str),
@@ -386,6 +391,14 @@ impl Migrations {
 
     /// Deletes a migration with its passwords and reports. Imported data remains.
     pub async fn remove(&self, actor: Actor, plan: Uuid) -> Result<(), MigrationError> {
+        if stored_plan(&self.directory, plan).is_err() {
+            // The ledgers stay, because only the unreadable record names their store.
+            let users = self.directory.scan::<StoredUser>(plan.as_bytes()).into_iter();
+            let users = users.map(|(key, _)| Change::remove::<StoredUser>(key));
+            return self
+                .change(actor, users.chain([Change::remove::<StoredPlan>(plan)]).collect())
+                .await;
+        }
         self.finish(actor.clone(), plan).await?;
         let all: Vec<_> = self.select_users(plan, None)?.into_iter().map(|(id, _)| id).collect();
         self.remove_users(actor.clone(), plan, &all).await?;
@@ -408,7 +421,7 @@ impl Migrations {
     }
 
     fn load_plan(&self, plan: Uuid) -> Result<StoredPlan, MigrationError> {
-        stored_plan(&self.directory, plan).ok_or(MigrationError::NotFound("move"))
+        stored_plan(&self.directory, plan)?.ok_or(MigrationError::NotFound("move"))
     }
 
     /// Loads a migration, and fails if it is finished.

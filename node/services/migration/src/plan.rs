@@ -1,6 +1,6 @@
 //! The configuration of a migration: its sources, its users and the cutover stage of each user.
 
-use posthouse_directory::{AccountId, Directory, Document, DocumentSpace};
+use posthouse_directory::{AccountId, Directory, Document, DocumentSpace, UnreadableDocument};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -160,7 +160,10 @@ pub(crate) fn key(plan: Uuid, account: Uuid) -> Vec<u8> {
     [plan.into_bytes(), account.into_bytes()].concat()
 }
 
-pub(crate) fn stored_plan(directory: &Directory, plan: Uuid) -> Option<StoredPlan> {
+pub(crate) fn stored_plan(
+    directory: &Directory,
+    plan: Uuid,
+) -> Result<Option<StoredPlan>, UnreadableDocument> {
     directory.get(plan)
 }
 
@@ -168,8 +171,10 @@ pub(crate) fn stored_plans(directory: &Directory) -> Vec<(Uuid, StoredPlan)> {
     directory.get_all()
 }
 
+/// Returns a user of a migration. A user whose record is unreadable is not migrated until the user
+/// is added again.
 pub(crate) fn stored_user(directory: &Directory, plan: Uuid, account: Uuid) -> Option<StoredUser> {
-    directory.get((plan, account))
+    directory.get((plan, account)).ok().flatten()
 }
 
 /// Returns all users of a migration, including those whose account has been deleted.

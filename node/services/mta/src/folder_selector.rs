@@ -86,7 +86,7 @@ impl<'a> FolderSelector<'a> {
     }
 
     /// Returns the folder that the owner's allow or block list selects, if it differs from the
-    /// default folder.
+    /// default folder. An unreadable list leaves the decision to the spam filter.
     pub(crate) fn list_override(
         &self,
         directory: &Directory,
@@ -100,7 +100,7 @@ impl<'a> FolderSelector<'a> {
             addresses,
             authenticated_domain: authenticated_domain.as_deref(),
         };
-        let folder = match resolved_sender_list(directory, mailbox.0).check(&who)? {
+        let folder = match resolved_sender_list(directory, mailbox.0).ok()?.check(&who)? {
             ListMatch::Allowed => FolderUse::Inbox,
             ListMatch::Blocked => FolderUse::Junk,
         };

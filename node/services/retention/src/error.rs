@@ -1,11 +1,14 @@
 //! Errors of retention operations.
 
-use posthouse_directory::ChangeError;
+use posthouse_directory::{ChangeError, UnreadableDocument};
 use posthouse_store::{RecoverableItemsError, Refusal, Response, StoreError};
 
 /// The reason why a retention operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RetentionError {
+    /// A stored document that the operation depends on is unreadable.
+    #[error(transparent)]
+    Unreadable(#[from] UnreadableDocument),
     /// A store is unavailable.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -11,7 +11,10 @@ use std::time::Duration;
 
 use posthouse_archive::MailboxHolds;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, Actor, Change, Directory, RetentionPolicy, RetentionScope};
+use posthouse_directory::{
+    Account, Actor, Change, Directory, MailboxTransfer, RetentionPolicy, RetentionScope,
+    UnreadableDocument,
+};
 use posthouse_store::{
     Folder, ItemParts, MailboxId, RecoverableChange, Refusal, Request, Response, Stores, Uid,
     UidSet,
@@ -138,9 +141,9 @@ impl ExpiryRunner<'_> {
         Ok(run)
     }
 
-    fn rules(&self, account: &Account) -> RetentionPolicy {
-        let own = self.directory.configured_retention(RetentionScope::User(account.id));
-        effective_policy(account, own, self.directory.domain_retention(account.domain))
+    fn rules(&self, account: &Account) -> Result<RetentionPolicy, UnreadableDocument> {
+        let own = self.directory.configured_retention(RetentionScope::User(account.id))?;
+        Ok(effective_policy(account, own, self.directory.domain_retention(account.domain)?))
     }
 
     async fn expire_mailbox(
@@ -148,9 +151,9 @@ impl ExpiryRunner<'_> {
         account: &Account,
         run: &mut ExpiryRun,
     ) -> Result<(), RetentionError> {
-        let (mailbox, rules) = (MailboxId(account.id.0), self.rules(account));
+        let (mailbox, rules) = (MailboxId(account.id.0), self.rules(account)?);
         // A mailbox that is being transferred is skipped, so that it arrives complete.
-        if !expires_mail(&rules) || self.directory.mailbox_transfer(account.id).is_some() {
+        if !expires_mail(&rules) || self.directory.contains::<MailboxTransfer>(account.id) {
             return Ok(());
         }
         let holds = MailboxHolds::for_account(self.directory, account.id);
@@ -163,7 +166,7 @@ impl ExpiryRunner<'_> {
                 self.exclude_held(mailbox, folder, old, &holds, MAX_MESSAGES_PER_FOLDER).await?;
             for batch in due.iter().collect::<Vec<Uid>>().chunks(BATCH_SIZE) {
                 // A changed rule or a new hold takes effect immediately.
-                if self.rules(account) != rules
+                if self.rules(account)? != rules
                     || MailboxHolds::for_account(self.directory, account.id).0 != holds.0
                 {
                     return Ok(());

@@ -63,7 +63,7 @@ pub fn check_no_transfer(
     name: &str,
 ) -> Result<(), RetentionError> {
     directory
-        .mailbox_transfer(id)
+        .mailbox_transfer(id)?
         .map_or(Ok(()), |_| Err(RetentionError::TransferInProgress(name.to_owned())))
 }
 
@@ -85,14 +85,14 @@ pub async fn erase(
     id: AccountId,
 ) -> Result<(), RetentionError> {
     let mailbox = MailboxId(id.0);
-    let name = directory.retained_mailbox(id).ok_or(Refusal::NoSuchMailbox(mailbox))?.label(id);
+    let name = directory.retained_mailbox(id)?.ok_or(Refusal::NoSuchMailbox(mailbox))?.label(id);
     check_not_held(directory, id, &name)?;
     // A lagging node cannot complete this write, so the following check does not use stale holds.
     directory
         .change(actor.clone(), Change::Audit(format!("erases the kept mailbox of {name}")))
         .await?;
     check_not_held(directory, id, &name)?;
-    directory.retained_mailbox(id).ok_or(Refusal::NoSuchMailbox(mailbox))?;
+    directory.retained_mailbox(id)?.ok_or(Refusal::NoSuchMailbox(mailbox))?;
     match stores.request(Request::RemoveMailbox { mailbox }).await? {
         Response::Done | Response::Refused(Refusal::NoSuchMailbox(_)) => {}
         other => return Err(RetentionError::from_response(other)),

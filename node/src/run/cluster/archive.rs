@@ -58,7 +58,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 /// Describes the archive data that could be lost with a node. A store without users can still hold
 /// volumes, and an offline store cannot be queried.
 pub(super) fn data_loss_warnings(directory: &Directory, node: u64) -> Vec<String> {
-    let is_used = posthouse_archive::is_enabled(directory) || !SealState::all(directory).is_empty();
+    let is_used =
+        posthouse_archive::is_enabled(directory) || !SealState::volumes(directory).is_empty();
     let unreplicated =
         directory.stores().into_iter().filter(|store| is_used && store.replicas == [node]);
     unreplicated

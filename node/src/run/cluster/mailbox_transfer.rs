@@ -52,8 +52,9 @@ fn affects_transfers(update: &DirectoryUpdate) -> bool {
 impl Cluster {
     async fn advance_transfer(&self, id: AccountId, transfer: MailboxTransfer) {
         let account = self.parts.directory.account(id);
-        let retained =
-            || self.parts.directory.retained_mailbox(id).map(|retained| retained.label(id));
+        // The transfer waits while the record of its mailbox is unreadable.
+        let Ok(retained) = self.parts.directory.retained_mailbox(id) else { return };
+        let retained = || retained.map(|retained| retained.label(id));
         let Some(name) = account.as_ref().map(|one| one.name.clone()).or_else(retained) else {
             // The mailbox was erased just as the transfer was recorded. If this cleanup fails, the
             // next pass retries it.
@@ -66,7 +67,7 @@ impl Cluster {
             Err(problem) => problem,
         };
         if problem == transfer.problem
-            || self.parts.directory.mailbox_transfer(id) != Some(transfer.clone())
+            || self.parts.directory.mailbox_transfer(id) != Ok(Some(transfer.clone()))
         {
             return;
         }
@@ -100,7 +101,7 @@ impl Cluster {
         }
         let (mailbox, to) = (MailboxId(account.0), MailboxId(transfer.to.0));
         // An administrator may choose a different target in the meantime.
-        while directory.mailbox_transfer(account).as_ref() == Some(transfer) {
+        while directory.mailbox_transfer(account).is_ok_and(|now| now.as_ref() == Some(transfer)) {
             check_not_held(directory, account, name).map_err(|error| error.to_string())?;
             let request = Request::TransferMailbox { mailbox, to, under: transfer.folder.clone() };
             match self.parts.stores.request_in(GroupId(home.0), request).await {
@@ -150,9 +151,9 @@ impl Cluster {
     }
 
     async fn remove_account(&self, account: AccountId) -> Result<(), String> {
-        let change = match self.parts.directory.retained_mailbox(account) {
-            Some(_) => RetainedMailbox::release(account),
-            None => Change::RemoveAccount(account),
+        let change = match self.parts.directory.contains::<RetainedMailbox>(account) {
+            true => RetainedMailbox::release(account),
+            false => Change::RemoveAccount(account),
         };
         match self.parts.directory.change(actor(), change).await {
             Ok(()) | Err(ChangeError::Refused(ChangeRefusedError::NotFound(_))) => Ok(()),

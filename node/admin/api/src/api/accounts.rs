@@ -487,7 +487,7 @@ pub(crate) fn mail_limit_changes(
     account: &Account,
     limits: MailLimits,
 ) -> Vec<Change> {
-    if context.directory.own_mail_limits(account.id) == limits {
+    if context.directory.own_mail_limits(account.id) == Ok(limits) {
         return Vec::new();
     }
     let owner_name = qualified_name(context, account);
@@ -509,7 +509,7 @@ pub(crate) fn send_as_changes(
     group: &Account,
     wanted: SendAs,
 ) -> Vec<Change> {
-    if context.directory.send_as(group.id) == wanted {
+    if context.directory.get::<SendAs>(group.id).map(Option::unwrap_or_default) == Ok(wanted) {
         return Vec::new();
     }
     let owner_name = qualified_name(context, group);

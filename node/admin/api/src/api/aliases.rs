@@ -143,7 +143,10 @@ pub(super) fn is_restricted_list_in_other_domain(
     caller: &Caller,
     address: &str,
 ) -> bool {
-    let closed = context.directory.restricted_recipient(address, None);
+    // Unreadable restrictions may belong to any domain.
+    let Ok(closed) = context.directory.restricted_recipient(address, None) else {
+        return caller.domain_scope().is_some();
+    };
     let list = closed.and_then(|list| context.directory.account(list));
     list.is_some_and(|list| !caller.can_see(list.domain))
 }

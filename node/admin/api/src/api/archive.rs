@@ -33,6 +33,7 @@ fn archive(context: &HttpContext) -> Archive {
 impl From<ArchiveError> for Problem {
     fn from(error: ArchiveError) -> Self {
         match error {
+            ArchiveError::Unreadable(error) => error.into(),
             ArchiveError::NotFound => Self::not_found("thing in the archive"),
             ArchiveError::Invalid(text) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", text)
@@ -74,15 +75,18 @@ pub(crate) struct ArchiveVolume {
 pub(crate) async fn list_volumes(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<Vec<ArchiveVolume>>, Problem> {
-    let sealed = SealState::all(&context.directory);
+    let sealed = SealState::volumes(&context.directory);
     let stored = context.stores.volumes().await.map_err(ArchiveError::from)?;
-    let mut ids: Vec<_> =
-        sealed.iter().map(|one| one.0).chain(stored.iter().map(|one| one.id)).collect();
+    let mut ids: Vec<_> = sealed.into_iter().chain(stored.iter().map(|one| one.id)).collect();
     ids.sort_unstable();
     ids.dedup();
     let view = |id: MailboxId| {
         let volume = stored.iter().find(|volume| volume.id == id);
-        let SealState { seal, erased, problem, .. } = SealState::load(&context.directory, id);
+        let SealState { seal, erased, problem, .. } = SealState::load(&context.directory, id)
+            .unwrap_or_else(|error| SealState {
+                problem: error.to_string(),
+                ..SealState::default()
+            });
         ArchiveVolume {
             id: id.0.simple().to_string(),
             month: id.month().to_string(),

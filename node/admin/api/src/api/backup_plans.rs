@@ -32,6 +32,7 @@ impl From<BackupError> for Problem {
         let message = error.to_string();
         let conflict = |code| Self::new(StatusCode::CONFLICT, code, message.clone());
         match error {
+            BackupError::Unreadable(error) => error.into(),
             BackupError::NotFound(what) => Self::not_found(what),
             BackupError::Invalid(field, text) => Self::invalid(field, text),
             BackupError::WrongPassphrase => Self::invalid(

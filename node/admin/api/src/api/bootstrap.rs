@@ -51,7 +51,7 @@ impl BootstrapData {
             Some(domain) => directory.appearance(domain),
             None => directory.configured_appearance(None),
         };
-        let stored = user.and_then(|(one, _)| directory.get::<Preferences>(one.id));
+        let stored = user.and_then(|(one, _)| directory.get::<Preferences>(one.id).ok()?);
         Self {
             release: caller.map(|_| context.version.clone()).unwrap_or_default(),
             appearance: appearance_json(context, &appearance, user.map(|(_, computer)| computer)),

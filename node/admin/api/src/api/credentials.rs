@@ -465,14 +465,13 @@ pub(super) fn group_access_rules(context: &HttpContext) -> Vec<(AccessRule, Acco
 pub(crate) async fn list_access_rules(
     State(context): State<Arc<HttpContext>>,
 ) -> Json<Vec<AccessRuleView>> {
-    let documents = context.directory.documents(DocumentSpace::AccessRule, &[]);
-    let read = |(key, text): (Vec<u8>, Arc<str>)| {
-        let id = Uuid::from_slice(&key).ok()?;
-        let broken = || AccessRule { name: "cannot be read".to_owned(), ..AccessRule::default() };
-        let rule = serde_json::from_str(&text).unwrap_or_else(|_| broken());
-        Some(AccessRuleView::new(&context, id, rule))
-    };
-    Json(documents.into_iter().filter_map(read).collect())
+    let broken = |_| AccessRule { name: "cannot be read".to_owned(), ..AccessRule::default() };
+    let rules = context.directory.scan::<AccessRule>(&[]).into_iter();
+    Json(
+        rules
+            .map(|(id, rule)| AccessRuleView::new(&context, id, rule.unwrap_or_else(broken)))
+            .collect(),
+    )
 }
 
 /// Creates an access rule.
@@ -498,7 +497,7 @@ pub(crate) async fn update_access_rule(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<AccessRuleInput>,
 ) -> Result<Json<AccessRuleView>, Problem> {
-    if context.directory.document(DocumentSpace::AccessRule, id.as_bytes()).is_none() {
+    if !context.directory.contains::<AccessRule>(id) {
         return Err(Problem::not_found("access rule"));
     }
     put_rule(&context, &caller, &peer, id, input).await
@@ -512,11 +511,10 @@ pub(crate) async fn remove_access_rule(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let key = id.as_bytes().to_vec();
-    if context.directory.document(DocumentSpace::AccessRule, &key).is_none() {
+    if !context.directory.contains::<AccessRule>(id) {
         return Err(Problem::not_found("access rule"));
     }
-    let change = Change::PutDocument { space: DocumentSpace::AccessRule, key, value: None };
+    let change = Change::remove::<AccessRule>(id);
     context.directory.change(caller.actor.clone(), change).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -156,7 +156,7 @@ pub(crate) async fn remove_domain(
 ) -> Result<StatusCode, Problem> {
     let domain = find(&context, &caller, id)?;
     let mut changes = vec![Change::RemoveDomain(domain.id)];
-    if context.directory.leaver_policy(domain.id) != LeaverPolicy::default() {
+    if context.directory.leaver_policy(domain.id) != Ok(LeaverPolicy::default()) {
         changes.push(LeaverPolicy::set(domain.id, None));
     }
     context.directory.change(caller.actor.clone(), Change::All(changes)).await?;

@@ -93,7 +93,7 @@ fn confers_privileges(context: &HttpContext, group: &Account) -> bool {
         _ => Rights::None,
     };
     rights > Rights::None
-        || context.directory.own_mail_limits(group.id) != MailLimits::default()
+        || context.directory.own_mail_limits(group.id) != Ok(MailLimits::default())
         || context.directory.send_as(group.id) != SendAs::default()
 }
 

@@ -97,7 +97,7 @@ impl EtrnServerInput {
             return Err(Problem::invalid("every", "between 1 and 1440 minutes"));
         }
         let during = self.during.trim().to_lowercase();
-        if !during.is_empty() && context.directory.time_range(&during).is_none() {
+        if !during.is_empty() && context.directory.time_range(&during)?.is_none() {
             return Err(Problem::invalid("during", format!("there are no times called {during}"))
                 .remedy("Give them a name on the page Networks and times first.".to_owned()));
         }
@@ -113,17 +113,18 @@ async fn put(
     id: Uuid,
     input: EtrnServerInput,
 ) -> Result<Json<EtrnServerView>, Problem> {
-    let etrn = input.validate(context, context.directory.get::<EtrnServer>(id))?;
+    let etrn = input.validate(context, context.directory.get(id).ok().flatten())?;
     let text = format!("mail of {} waits at {}", etrn.domains.join(", "), etrn.server.host);
     apply_audited(context, caller, Change::put(id, &etrn), text).await?;
     Ok(Json(view((id, etrn))))
 }
 
 fn find(context: &HttpContext, id: Uuid) -> Result<EtrnServer, Problem> {
-    context
-        .directory
-        .get::<EtrnServer>(id)
-        .ok_or_else(|| Problem::not_found("server where mail waits"))
+    context.directory.get(id)?.ok_or_else(not_found)
+}
+
+fn not_found() -> Problem {
+    Problem::not_found("server where mail waits")
 }
 
 /// Lists the servers that are polled with ETRN.
@@ -155,7 +156,10 @@ pub(crate) async fn update_etrn_server(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<EtrnServerInput>,
 ) -> Result<Json<EtrnServerView>, Problem> {
-    find(&context, id)?;
+    // An unreadable entry can be replaced.
+    if !context.directory.contains::<EtrnServer>(id) {
+        return Err(not_found());
+    }
     put(&context, caller, id, input).await
 }
 
@@ -167,7 +171,11 @@ pub(crate) async fn remove_etrn_server(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let text = format!("{} is not asked for mail any more", find(&context, id)?.server.host);
+    let name = match context.directory.get::<EtrnServer>(id) {
+        Ok(etrn) => etrn.ok_or_else(not_found)?.server.host,
+        Err(_) => id.to_string(),
+    };
+    let text = format!("{name} is not asked for mail any more");
     apply_audited(&context, caller, Change::remove::<EtrnServer>(id), text).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -26,9 +26,12 @@ pub(crate) enum Senders {
 }
 
 impl Senders {
-    /// Returns the effective restriction of a group.
+    /// Returns the effective restriction of a group. An unreadable one is shown as [`Self::Some`],
+    /// so that only a deliberate choice replaces it.
     pub(crate) fn for_group(context: &HttpContext, group: &Account) -> Self {
-        Self::from_restrictions(group, &context.directory.sender_restrictions(group.id))
+        let restrictions = context.directory.sender_restrictions(group.id);
+        restrictions
+            .map_or(Self::Some, |restrictions| Self::from_restrictions(group, &restrictions))
     }
 
     fn from_restrictions(group: &Account, writers: &SenderRestrictions) -> Self {
@@ -49,7 +52,7 @@ impl Senders {
     ) -> Result<Vec<Change>, Problem> {
         let local_setting = context.directory.local_sender_restrictions(group.id);
         let (writers, text) = match self {
-            Self::Directory if local_setting.is_none() => return Ok(Vec::new()),
+            Self::Directory if local_setting == Ok(None) => return Ok(Vec::new()),
             now if now == Self::for_group(context, group) => return Ok(Vec::new()),
             Self::Directory => (None, "whom the directory says"),
             Self::Anyone => (Some(SenderRestrictions::default()), "everybody"),

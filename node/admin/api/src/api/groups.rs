@@ -110,10 +110,15 @@ impl GroupView {
             account: AccountView::new(context, account),
             member_count: info.members.len(),
             rights: info.rights.into(),
-            own_domain_only: context.directory.own_mail_limits(account.id).own_domain_only,
+            own_domain_only: context
+                .directory
+                .own_mail_limits(account.id)
+                .unwrap_or(MailLimits::OWN_DOMAIN_ONLY)
+                .own_domain_only,
             members_may_send_as: context.directory.send_as(account.id).members,
             senders: Senders::for_group(context, account),
-            senders_decided_here: context.directory.local_sender_restrictions(account.id).is_some(),
+            senders_decided_here: context.directory.local_sender_restrictions(account.id)
+                != Ok(None),
         }
     }
 }

@@ -83,14 +83,14 @@ impl LeaverMailView {
         Self { mail: choice, to, copy, outside: domain.outside, holds }
     }
 
-    fn for_user(context: &HttpContext, account: &Account) -> Json<Self> {
-        let own = context.directory.leaver_mail(account.id);
-        Json(Self::new(own.as_ref(), &context.directory.leaver_policy(account.domain)))
+    fn for_user(context: &HttpContext, account: &Account) -> Result<Json<Self>, Problem> {
+        let own = context.directory.leaver_mail(account.id)?;
+        Ok(Json(Self::new(own.as_ref(), &context.directory.leaver_policy(account.domain)?)))
     }
 
-    fn for_domain(context: &HttpContext, domain: DomainId) -> Json<Self> {
-        let policy = context.directory.leaver_policy(domain);
-        Json(Self::new(Some(&policy.mail), &policy))
+    fn for_domain(context: &HttpContext, domain: DomainId) -> Result<Json<Self>, Problem> {
+        let policy = context.directory.leaver_policy(domain)?;
+        Ok(Json(Self::new(Some(&policy.mail), &policy)))
     }
 }
 
@@ -111,8 +111,8 @@ impl LeaverMailInput {
             LeaverChoice::Forward => {
                 let to = validate_forward_target(context, domain, &self.to, outside, own)?;
                 let before = match own {
-                    Some(user) => context.directory.leaver_mail(user),
-                    None => Some(context.directory.leaver_policy(domain).mail),
+                    Some(user) => context.directory.leaver_mail(user).ok().flatten(),
+                    None => context.directory.leaver_policy(domain).ok().map(|policy| policy.mail),
                 };
                 // Clients write back what they have read, so an unchanged target is not checked
                 // again.
@@ -169,7 +169,7 @@ pub(crate) async fn get_user_leaver_mail(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    Ok(LeaverMailView::for_user(&context, &account))
+    LeaverMailView::for_user(&context, &account)
 }
 
 /// Sets how a user's mail is handled once the user is disabled or has expired. It can be set in
@@ -186,14 +186,14 @@ pub(crate) async fn set_user_leaver_mail(
     if input.outside.is_some() {
         return Err(Problem::invalid("outside", "this is said for a whole domain"));
     }
-    let policy = context.directory.leaver_policy(account.domain);
+    let policy = context.directory.leaver_policy(account.domain)?;
     let mail = input.mail(&context, &caller, account.domain, policy.outside, Some(account.id))?;
     let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
     let holds = mail.as_ref().map_or_else(|| "what the domain says".to_owned(), describe);
     let text = format!("mail for {name}, once the user has left: {holds}");
     let changes = vec![LeaverMail::set(account.id, mail.as_ref()), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    Ok(LeaverMailView::for_user(&context, &account))
+    LeaverMailView::for_user(&context, &account)
 }
 
 /// Returns how mail is handled for a domain's disabled or expired users.
@@ -205,7 +205,7 @@ pub(crate) async fn get_domain_leaver_mail(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(LeaverMailView::for_domain(&context, domain.id))
+    LeaverMailView::for_domain(&context, domain.id)
 }
 
 /// Sets how mail is handled for a domain's disabled or expired users who have no setting of their
@@ -219,7 +219,7 @@ pub(crate) async fn set_domain_leaver_mail(
     Input(input): Input<LeaverMailInput>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    let before = context.directory.leaver_policy(domain.id);
+    let before = context.directory.leaver_policy(domain.id).unwrap_or_default();
     let outside = input.outside.unwrap_or(before.outside);
     let mail = input.mail(&context, &caller, domain.id, outside, None)?.unwrap_or_default();
     let text = format!(
@@ -231,5 +231,5 @@ pub(crate) async fn set_domain_leaver_mail(
     let policy = LeaverPolicy { mail, outside };
     let changes = vec![LeaverPolicy::set(domain.id, Some(&policy)), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    Ok(LeaverMailView::for_domain(&context, domain.id))
+    LeaverMailView::for_domain(&context, domain.id)
 }

@@ -44,7 +44,7 @@ async fn set_senders(
     list: SenderList,
 ) -> Result<Json<SenderList>, Problem> {
     let list = list
-        .normalize(|name| context.directory.network_group(name).is_some())
+        .normalize(|name| context.directory.network_group(name) != Ok(None))
         .map_err(|(field, error)| Problem::invalid(field, &error))?;
     let text = format!(
         "lists of senders{suffix}: {} allowed, {} blocked",
@@ -62,8 +62,10 @@ fn caller_account(caller: &Caller) -> Result<&Account, Problem> {
 
 /// Returns the global allow and block lists.
 #[utoipa::path(get, path = "/senders", tag = "mail", responses((status = 200, body = SenderList)))]
-pub(crate) async fn get_senders(State(context): State<Arc<HttpContext>>) -> Json<SenderList> {
-    Json(rules::sender_list(&context.directory, Uuid::nil()))
+pub(crate) async fn get_senders(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<Json<SenderList>, Problem> {
+    Ok(Json(rules::sender_list(&context.directory, Uuid::nil())?))
 }
 
 /// Sets the global allow and block lists.
@@ -86,7 +88,7 @@ pub(crate) async fn get_domain_senders(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SenderList>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(Json(rules::sender_list(&context.directory, domain.id.0)))
+    Ok(Json(rules::sender_list(&context.directory, domain.id.0)?))
 }
 
 /// Sets the allow and block lists of a domain.
@@ -109,7 +111,7 @@ pub(crate) async fn own_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<SenderList>, Problem> {
-    Ok(Json(rules::sender_list(&context.directory, caller_account(&caller)?.id.0)))
+    Ok(Json(rules::sender_list(&context.directory, caller_account(&caller)?.id.0)?))
 }
 
 /// Sets the caller's allow and block lists.
@@ -127,8 +129,10 @@ pub(crate) async fn put_own_senders(
 
 /// Returns the administrator's rules for inbound external mail.
 #[utoipa::path(get, path = "/mail-rules", tag = "mail", responses((status = 200, body = MailRules)))]
-pub(crate) async fn get_mail_rules(State(context): State<Arc<HttpContext>>) -> Json<MailRules> {
-    Json(MailRules { rules: rules::mail_rules(&context.directory) })
+pub(crate) async fn get_mail_rules(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<Json<MailRules>, Problem> {
+    Ok(Json(MailRules { rules: rules::mail_rules(&context.directory)? }))
 }
 
 /// Replaces the administrator's rules for inbound external mail.

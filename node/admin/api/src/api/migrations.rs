@@ -37,6 +37,7 @@ pub(crate) struct MigrationInput {
 impl From<MigrationError> for Problem {
     fn from(error: MigrationError) -> Self {
         match error {
+            MigrationError::Unreadable(error) => error.into(),
             MigrationError::NotFound(what) => Self::not_found(what),
             MigrationError::Invalid(field, text) => Self::invalid(field, text),
             MigrationError::Conflict(text) => Self::new(StatusCode::CONFLICT, "conflict", text),

@@ -97,7 +97,7 @@ pub(crate) async fn remove_networks(
     caller: Caller,
     PathParams(name): PathParams<String>,
 ) -> Result<StatusCode, Problem> {
-    if context.directory.network_group(&name).is_none() {
+    if context.directory.network_group(&name) == Ok(None) {
         return Err(Problem::not_found("group of networks"));
     }
     let uses = uses(&context, &name);

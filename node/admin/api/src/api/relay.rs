@@ -166,14 +166,14 @@ async fn set(
     domain: Option<DomainId>,
     (scope, input): (&str, RelayInput),
 ) -> Result<Json<RelayView>, Problem> {
-    let relay = input.relay(context, context.directory.configured_relay(domain))?;
+    let relay = input.relay(context, context.directory.configured_relay(domain).ok().flatten())?;
     let route = relay.as_ref().map_or_else(
         || "goes to the mail hosts of its domains".to_owned(),
         |relay| format!("goes by {}:{}", relay.host, relay.port),
     );
     let text = format!("mail for outside{scope} {route}");
     apply_audited(context, caller, Relay::set(domain, relay.as_ref()), text).await?;
-    Ok(view(context.directory.configured_relay(domain)))
+    Ok(view(context.directory.configured_relay(domain)?))
 }
 
 /// A relay host test.
@@ -205,7 +205,7 @@ pub(crate) async fn test_relay(
     if !is_address(&recipient) {
         return Err(Problem::invalid("recipient", "this is no address such as name@example.com"));
     }
-    let relay = context.directory.configured_relay(domain.as_ref().map(|domain| domain.id));
+    let relay = context.directory.configured_relay(domain.as_ref().map(|domain| domain.id))?;
     let Some(relay) = relay else {
         return Err(Problem::invalid("domain", "no relay host is set: save one first"));
     };
@@ -233,7 +233,7 @@ pub(crate) async fn get_split_domain_host(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(view(context.directory.split_domain_host(domain.id)))
+    Ok(view(context.directory.split_domain_host(domain.id)?))
 }
 
 /// Sets the server that receives mail for a domain's recipients who are not local, for a migration
@@ -247,7 +247,8 @@ pub(crate) async fn set_split_domain_host(
     Input(input): Input<RelayInput>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    let relay = input.relay(&context, context.directory.split_domain_host(domain.id))?;
+    let relay =
+        input.relay(&context, context.directory.split_domain_host(domain.id).ok().flatten())?;
     let text = match &relay {
         Some(relay) => {
             format!("other recipients of {} are at {}:{}", domain.name, relay.host, relay.port)
@@ -256,13 +257,15 @@ pub(crate) async fn set_split_domain_host(
     };
     apply_audited(&context, caller, Relay::set_split_domain_host(domain.id, relay.as_ref()), text)
         .await?;
-    Ok(view(context.directory.split_domain_host(domain.id)))
+    Ok(view(context.directory.split_domain_host(domain.id)?))
 }
 
 /// Returns the default relay host for outbound mail.
 #[utoipa::path(get, path = "/relay", tag = "settings", responses((status = 200, body = RelayView)))]
-pub(crate) async fn get_relay(State(context): State<Arc<HttpContext>>) -> Json<RelayView> {
-    view(context.directory.configured_relay(None))
+pub(crate) async fn get_relay(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<Json<RelayView>, Problem> {
+    Ok(view(context.directory.configured_relay(None)?))
 }
 
 /// Sets the default relay host for outbound mail. It applies to all senders whose domain has no
@@ -286,7 +289,7 @@ pub(crate) async fn get_domain_relay(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(view(context.directory.configured_relay(Some(domain.id))))
+    Ok(view(context.directory.configured_relay(Some(domain.id))?))
 }
 
 /// Sets the relay host for a domain's senders.

@@ -86,7 +86,7 @@ impl MailboxTransferView {
 
     /// Returns the transfer in progress for an account that is being removed.
     pub(super) fn for_account(context: &HttpContext, account: AccountId) -> Option<Self> {
-        Some(Self::new(context, context.directory.mailbox_transfer(account)?))
+        Some(Self::new(context, context.directory.mailbox_transfer(account).ok()??))
     }
 }
 
@@ -99,7 +99,7 @@ pub(super) fn check_not_being_removed(
     context: &HttpContext,
     account: AccountId,
 ) -> Result<(), Problem> {
-    if context.directory.mailbox_transfer(account).is_none() {
+    if context.directory.mailbox_transfer(account)?.is_none() {
         return Ok(());
     }
     let text = "the user is being removed: somebody else gets the mailbox".to_owned();
@@ -171,7 +171,7 @@ pub(super) fn exists_in_source(context: &HttpContext, account: &Account) -> bool
     let is_gone =
         account.state == AccountState::Disabled(AccountState::REMOVED_FROM_SOURCE.to_owned());
     // A removal that has already started must be able to continue.
-    let ongoing = context.directory.mailbox_transfer(account.id).is_some();
+    let ongoing = context.directory.contains::<MailboxTransfer>(account.id);
     !is_gone && !ongoing && context.directory.sources().iter().any(|known| known.id == *source)
 }
 
@@ -198,8 +198,7 @@ fn check(
     if with_mailbox {
         retained::check_not_held(&context.directory, account.id, &name)?;
     }
-    if let Some(ongoing) = context.directory.mailbox_transfer(account.id).filter(|_| !with_mailbox)
-    {
+    if !with_mailbox && let Some(ongoing) = context.directory.mailbox_transfer(account.id)? {
         let to = MailboxTransferView::new(context, ongoing).name;
         let text = format!("{name} is being removed: the mailbox goes to {to}");
         return Err(conflict("being_removed", text)
@@ -208,7 +207,7 @@ fn check(
     let all = context.directory.mailbox_transfers();
     if let Some((owner, _)) = all.iter().find(|(_, transfer)| transfer.to == account.id) {
         let retained =
-            context.directory.retained_mailbox(*owner).map(|retained| retained.label(*owner));
+            context.directory.retained_mailbox(*owner)?.map(|retained| retained.label(*owner));
         let owner = context
             .directory
             .account(*owner)
@@ -242,7 +241,7 @@ pub(super) async fn plan_transfer(
     if target.id == id {
         return Err(bad("this is the user who is removed".to_owned()));
     }
-    if context.directory.mailbox_transfer(target.id).is_some() {
+    if context.directory.mailbox_transfer(target.id)?.is_some() {
         return Err(bad(format!("{name} is being removed, too")));
     }
     let (quota, current) = usage(context, target.id).await?;
@@ -275,7 +274,7 @@ async fn unused_folder_name(
     (id, owner_name): (AccountId, &str),
     target: AccountId,
 ) -> Result<String, Problem> {
-    let ongoing = context.directory.mailbox_transfer(id);
+    let ongoing = context.directory.mailbox_transfer(id).ok().flatten();
     if let Some(ongoing) = ongoing.filter(|ongoing| ongoing.to == target) {
         return Ok(ongoing.folder);
     }

@@ -140,7 +140,8 @@ impl ResourceInput {
         };
         let ask_managers = self.ask_managers.unwrap_or(before.ask_managers);
         let after = BookingPolicy { window_days, bookers, ask_managers };
-        Ok((after != before).then(|| after.set(room)).into_iter().collect())
+        let is_unreadable = context.directory.get::<BookingPolicy>(room).is_err();
+        Ok((after != before || is_unreadable).then(|| after.set(room)).into_iter().collect())
     }
 }
 

@@ -104,7 +104,7 @@ fn is_visible(caller: &Caller, retained: &RetainedMailbox) -> bool {
 fn find(context: &HttpContext, caller: &Caller, id: Uuid) -> Result<RetainedMailbox, Problem> {
     let retained = context
         .directory
-        .retained_mailbox(AccountId(id))
+        .retained_mailbox(AccountId(id))?
         .filter(|retained| is_visible(caller, retained));
     retained.ok_or_else(|| Problem::not_found("kept mailbox"))
 }

@@ -23,6 +23,7 @@ impl From<RetentionError> for Problem {
     fn from(error: RetentionError) -> Self {
         let text = error.to_string();
         match error {
+            RetentionError::Unreadable(error) => error.into(),
             RetentionError::Store(error) => error.into(),
             RetentionError::Refused(refusal) => refusal.into(),
             RetentionError::Directory(error) => error.into(),
@@ -76,23 +77,26 @@ impl RetentionTarget {
 
     fn domain(context: &HttpContext, caller: &Caller, id: Uuid) -> Result<Self, Problem> {
         let domain = domains::find(context, caller, id)?;
-        let inherited = context.directory.configured_retention(RetentionScope::All);
+        let inherited = context.directory.configured_retention(RetentionScope::All)?;
         Ok(Self { scope: RetentionScope::Domain(domain.id), name: domain.name.clone(), inherited })
     }
 
-    fn user(context: &HttpContext, account: &posthouse_directory::Account) -> Self {
-        let mut inherited = context.directory.domain_retention(account.domain);
+    fn user(
+        context: &HttpContext,
+        account: &posthouse_directory::Account,
+    ) -> Result<Self, Problem> {
+        let mut inherited = context.directory.domain_retention(account.domain)?;
         if account.is_public() {
             inherited = RetentionPolicy {
                 recoverable_items: inherited.recoverable_items,
                 ..RetentionPolicy::default()
             };
         }
-        Self {
+        Ok(Self {
             scope: RetentionScope::User(account.id),
             name: address_or_name(context, account),
             inherited,
-        }
+        })
     }
 
     fn view(self, set: RetentionPolicy, preview: Option<ExpiryPreview>) -> Json<RetentionView> {
@@ -103,9 +107,9 @@ impl RetentionTarget {
         Json(RetentionView { set: set.into(), inherited: inherited.into(), preview })
     }
 
-    fn get(self, context: &HttpContext) -> Json<RetentionView> {
-        let set = context.directory.configured_retention(self.scope);
-        self.view(set, None)
+    fn get(self, context: &HttpContext) -> Result<Json<RetentionView>, Problem> {
+        let set = context.directory.configured_retention(self.scope)?;
+        Ok(self.view(set, None))
     }
 
     async fn put(
@@ -157,7 +161,9 @@ fn describe(rules: &RetentionPolicy) -> String {
 
 /// Returns the default retention policy for all domains.
 #[utoipa::path(get, path = "/keeping", operation_id = "get_keeping", tag = "keeping", responses((status = 200, body = RetentionView)))]
-pub(crate) async fn get_retention(State(context): State<Arc<HttpContext>>) -> Json<RetentionView> {
+pub(crate) async fn get_retention(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<Json<RetentionView>, Problem> {
     RetentionTarget::all().get(&context)
 }
 
@@ -181,7 +187,7 @@ pub(crate) async fn get_domain_retention(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RetentionView>, Problem> {
-    Ok(RetentionTarget::domain(&context, &caller, id)?.get(&context))
+    RetentionTarget::domain(&context, &caller, id)?.get(&context)
 }
 
 /// Sets the retention policy of a domain.
@@ -206,7 +212,7 @@ pub(crate) async fn get_user_retention(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RetentionView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    Ok(RetentionTarget::user(&context, &account).get(&context))
+    RetentionTarget::user(&context, &account)?.get(&context)
 }
 
 /// Sets the retention policy of a user. Each value overrides that of the domain.
@@ -220,7 +226,7 @@ pub(crate) async fn put_user_retention(
     Input(rules): Input<RetentionRules>,
 ) -> Result<Json<RetentionView>, Problem> {
     let account = accounts::find_modifiable(&context, &caller, "user", id)?;
-    RetentionTarget::user(&context, &account).put(&context, caller, params, rules).await
+    RetentionTarget::user(&context, &account)?.put(&context, caller, params, rules).await
 }
 
 /// Returns the caller's effective retention policy.
@@ -230,7 +236,7 @@ pub(crate) async fn own_retention(
     caller: Caller,
 ) -> Result<Json<RetentionRules>, Problem> {
     let account = caller.account.ok_or_else(|| Problem::not_found("user"))?;
-    let rules = context.directory.retention(account.id);
+    let rules = context.directory.retention(account.id)?;
     // Recoverable items are unavailable while any node runs an older version.
     let bin =
         if context.stores.level() < RetentionPolicy::LEVEL { 0 } else { rules.recovery_days() };

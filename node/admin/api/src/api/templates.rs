@@ -90,7 +90,7 @@ impl Template {
 
     /// Loads a stored template.
     pub(crate) fn find(context: &HttpContext, id: Uuid) -> Result<Self, Problem> {
-        context.directory.get(id).ok_or_else(|| Problem::not_found("template").field("template"))
+        context.directory.get(id)?.ok_or_else(not_found)
     }
 
     /// Expands the address patterns for a user.
@@ -131,6 +131,15 @@ async fn put(
     Ok(())
 }
 
+fn not_found() -> Problem {
+    Problem::not_found("template").field("template")
+}
+
+/// Fails unless the template exists. An unreadable template can be replaced and removed.
+fn check_exists(context: &HttpContext, id: Uuid) -> Result<(), Problem> {
+    context.directory.contains::<Template>(id).then_some(()).ok_or_else(not_found)
+}
+
 /// Lists templates.
 #[utoipa::path(get, path = "/templates", tag = "users", responses((status = 200, body = Vec<TemplateView>)))]
 pub(crate) async fn list_templates(
@@ -165,7 +174,7 @@ pub(crate) async fn update_template(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<Template>,
 ) -> Result<Json<TemplateView>, Problem> {
-    Template::find(&context, id)?;
+    check_exists(&context, id)?;
     let template = input.validate()?;
     put(&context, &caller, id, Some(&template)).await?;
     Ok(Json(TemplateView::new(&context, id, template)))
@@ -179,7 +188,7 @@ pub(crate) async fn remove_template(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    Template::find(&context, id)?;
+    check_exists(&context, id)?;
     put(&context, &caller, id, None).await?;
     Ok(StatusCode::NO_CONTENT)
 }

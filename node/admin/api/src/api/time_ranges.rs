@@ -89,10 +89,11 @@ pub(crate) async fn remove_times(
     caller: Caller,
     PathParams(name): PathParams<String>,
 ) -> Result<StatusCode, Problem> {
-    let Some(range) = context.directory.time_range(&name) else {
+    // An unreadable time range can be removed.
+    let Some(range) = context.directory.time_range(&name).transpose() else {
         return Err(Problem::not_found("group of times"));
     };
-    let uses = view(&context, name.clone(), range).used_by;
+    let uses = view(&context, name.clone(), range.unwrap_or_default()).used_by;
     if !uses.is_empty() {
         let text = format!("they are named there: {}", uses.join(", "));
         return Err(Problem::invalid("name", &text));

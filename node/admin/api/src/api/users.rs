@@ -162,8 +162,10 @@ impl UserView {
         let user = account.user().unwrap_or(&none);
         let password = context.auth.password_state(account);
         let last = context.auth.last_login(account.id);
-        let limits = context.directory.own_mail_limits(account.id);
-        let effective = context.directory.mail_limits(account.id);
+        let limits =
+            context.directory.own_mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
+        let effective =
+            context.directory.mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
         Self {
             account: AccountView::new(context, account),
             purpose: match account {

@@ -518,7 +518,7 @@ async fn mail_limits_come_from_user_template_and_groups() {
     assert_eq!(anna["own_domain_only"], false);
     assert_eq!(anna["effective_own_domain_only"], true);
     let id = AccountId(anna["id"].as_str().unwrap().parse().unwrap());
-    assert!(node.context.directory.mail_limits(id).own_domain_only);
+    assert!(node.context.directory.mail_limits(id).unwrap().own_domain_only);
     let audit = admin.get("/api/v1/audit").await.text();
     assert!(audit.contains("mail of shift@example.test: inside the own domain only"), "{audit}");
 }
@@ -720,7 +720,10 @@ async fn group_sender_restrictions_can_be_set_and_reset() {
         team = expect(admin.send("PUT", &path, Some(team)).await, 200);
         let got = (&team["senders"], &team["senders_decided_here"]);
         assert_eq!(got, (&json!(shown), &json!(decided)), "{given}");
-        assert_eq!(node.context.directory.local_sender_restrictions(id).is_some(), decided);
+        assert_eq!(
+            node.context.directory.local_sender_restrictions(id).unwrap().is_some(),
+            decided
+        );
     }
     team["senders"] = json!("some");
     let refused = admin.send("PUT", &path, Some(team)).await;

@@ -414,7 +414,7 @@ async fn domain_admin_cannot_limit_mail_in_other_domains() {
             assert_eq!(response.status, StatusCode::FORBIDDEN, "{}", response.text());
         }
     }
-    assert!(!node.context.directory.mail_limits(anna).own_domain_only);
+    assert!(!node.context.directory.mail_limits(anna).unwrap().own_domain_only);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -126,7 +126,7 @@ async fn domain_admin_manages_shared_mailboxes_public_folders_and_rooms() {
     let home = format!("users/{}", public.0);
     send(&mut admin, &format!("PUT {home}/state"), json!({"enabled": true}), 422).await;
     assert_eq!(
-        directory.restricted_recipient("public-folders@example.test", Some(boss)),
+        directory.restricted_recipient("public-folders@example.test", Some(boss)).unwrap(),
         Some(public)
     );
     let created =

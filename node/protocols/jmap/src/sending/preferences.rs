@@ -13,7 +13,8 @@ use crate::{
 const MAX_JSON_SIZE: usize = 64 << 10;
 
 fn load(context: &JmapContext, viewer: &Viewer) -> Object {
-    context.directory.get::<Preferences>(viewer.id()).unwrap_or_default().0
+    // The defaults replace unreadable preferences, so that the user can save them again.
+    context.directory.get::<Preferences>(viewer.id()).ok().flatten().unwrap_or_default().0
 }
 
 pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {

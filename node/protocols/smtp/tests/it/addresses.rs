@@ -1,6 +1,9 @@
 //! Tests for subaddresses, role addresses and sending as a group.
 
-use posthouse_directory::{AccountId, AccountKind, Actor, Change, SendAs, SenderRestrictions};
+use posthouse_directory::{
+    AccountId, AccountKind, Actor, Change, DocumentSpace, SendAs, SenderRestrictions,
+    UnreadableDocument,
+};
 
 use crate::support::TestServer;
 
@@ -91,4 +94,20 @@ async fn internal_list_rejects_external_senders() {
     change(&site, SenderRestrictions::set(team, Some(&anna))).await;
     let reply = ben.command(list).await;
     assert!(reply.starts_with("550 5.7.1 only some people may write"), "{reply}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unreadable_sender_restrictions_defer_the_recipient() {
+    let site = TestServer::new().await;
+    let team = id(&site, "team");
+    let (space, key) = (DocumentSpace::SenderRestrictions, team.0.as_bytes().to_vec());
+    change(&site, Change::PutDocument { space, key: key.clone(), value: Some("{".into()) }).await;
+    let mut external = site.transfer().await;
+    external.expect("EHLO sender.test", 250).await;
+    external.expect("MAIL FROM:<bob@sender.test>", 250).await;
+    let reply = external.command("RCPT TO:<team@example.test>").await;
+    assert!(reply.starts_with("451 4.3.5"), "{reply}");
+    assert_eq!(site.directory.unreadable_documents(), [UnreadableDocument { space, key }]);
+    change(&site, SenderRestrictions::set(team, None)).await;
+    external.expect("RCPT TO:<team@example.test>", 250).await;
 }

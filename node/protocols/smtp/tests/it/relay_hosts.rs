@@ -1,6 +1,8 @@
 //! Tests for outbound mail through a relay host.
 
-use posthouse_directory::{Actor, Change, DocumentSpace, EtrnServer, Relay, RelayDkim, RelayTls};
+use posthouse_directory::{
+    Actor, Change, DocumentSpace, EtrnServer, Relay, RelayDkim, RelayTls, UnreadableDocument,
+};
 
 use crate::support;
 use crate::support::{
@@ -54,6 +56,23 @@ async fn outbound_mail_uses_the_configured_relay_host() {
         "{commands:?}"
     );
     site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_stays_queued_while_the_relay_host_is_unreadable() {
+    let site = TestServer::new().await;
+    let (space, key) = (DocumentSpace::Relay, vec![0; 16]);
+    let value = Some(r#"{"host": "relay.test", "port": "a secret"}"#.to_owned());
+    site.change(Change::PutDocument { space, key: key.clone(), value }).await;
+    site.authenticated("anna")
+        .await
+        .mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n")
+        .await;
+    let entries =
+        site.wait_for_spool(|entries| format!("{entries:?}").contains("is unreadable")).await;
+    assert!(!format!("{entries:?}").contains("a secret"));
+    assert!(site.inbox("anna").await.is_empty(), "the message must not bounce");
+    assert_eq!(site.directory.unreadable_documents(), [UnreadableDocument { space, key }]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

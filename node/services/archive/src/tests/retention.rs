@@ -66,7 +66,7 @@ async fn hold_overrides_retention_and_chain_stays_intact() {
     assert_eq!(fixture.subjects().await, ["2", "4", "6", "rival"]);
     assert_eq!(fixture.problems().await, [""; 0]);
     let volume = fixture.volumes().await[0].id;
-    let first_seal = SealState::load(&fixture.archive.directory, volume).seal.unwrap();
+    let first_seal = SealState::load(&fixture.archive.directory, volume).unwrap().seal.unwrap();
     fixture
         .change(Change::All(vec![Hold::set(ONE, None), Hold::set(TWO, Some(&Hold::default()))]))
         .await;

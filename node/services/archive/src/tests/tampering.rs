@@ -102,7 +102,7 @@ async fn removed_or_changed_rows_are_detected() {
 async fn rewritten_chain_breaks_its_seal_and_is_left_untouched() {
     let fixture = sealed_fixture().await;
     let volume = fixture.volumes().await[0].id;
-    let seal = SealState::load(&fixture.archive.directory, volume).seal.unwrap();
+    let seal = SealState::load(&fixture.archive.directory, volume).unwrap().seal.unwrap();
     let mut previous = None;
     for number in 4..=7 {
         let mut record = fixture.row(number).await.record.unwrap();
@@ -116,7 +116,7 @@ async fn rewritten_chain_breaks_its_seal_and_is_left_untouched() {
     }
     fixture.receive(3, ANNA, "newer").await;
     assert_eq!(fixture.run_maintenance(9).await, 0);
-    let after = SealState::load(&fixture.archive.directory, volume);
+    let after = SealState::load(&fixture.archive.directory, volume).unwrap();
     assert!(
         after.seal.as_ref() == Some(&seal) && after.problem.contains("seal at record 7"),
         "{after:?}"
@@ -157,7 +157,7 @@ async fn unannounced_erasure_is_detected() {
 async fn gap_skipping_sealed_records_is_detected_and_not_sealed() {
     let fixture = sealed_fixture().await;
     let volume = fixture.volumes().await[0];
-    let before = SealState::load(&fixture.archive.directory, volume.id);
+    let before = SealState::load(&fixture.archive.directory, volume.id).unwrap();
     assert!(before.announced.is_empty(), "{before:?}");
     // Everything except the seal is removed, including the real erasure. The count of one message
     // equals what retention announced.
@@ -170,6 +170,6 @@ async fn gap_skipping_sealed_records_is_detected_and_not_sealed() {
 
     assert_eq!(fixture.problems().await, ["the erasure in record 8 is not of retention"]);
     fixture.run_maintenance(2).await;
-    assert_eq!(SealState::load(&fixture.archive.directory, volume.id).seal, before.seal);
+    assert_eq!(SealState::load(&fixture.archive.directory, volume.id).unwrap().seal, before.seal);
     fixture.shutdown().await;
 }

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use posthouse_directory::{Change, Directory, Document, DocumentSpace};
+use posthouse_directory::{Change, Directory, Document, DocumentSpace, UnreadableDocument};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -152,20 +152,20 @@ impl ActiveMailRules {
         directory: &Directory,
         sent: bool,
         membership: impl Fn(&str) -> Option<bool>,
-    ) -> Self {
-        let mut rules = mail_rules(directory);
+    ) -> Result<Self, UnreadableDocument> {
+        let mut rules = mail_rules(directory)?;
         rules.retain(|rule| rule.sent == sent && !rule.disabled);
         let mut groups = GroupMatches::new();
         for condition in rules.iter_mut().flat_map(|rule| &mut rule.conditions) {
             if condition.tests_field("client") {
-                condition.text = directory.expand_network_groups(&condition.text);
+                condition.text = directory.try_expand_network_groups(&condition.text)?;
             } else if condition.tests_field("group") {
                 groups.extend(
                     membership(condition.text.trim()).map(|all| (condition.text.clone(), all)),
                 );
             }
         }
-        Self { rules, groups }
+        Ok(Self { rules, groups })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -209,8 +209,8 @@ impl Document for StoredMailRules {
 }
 
 /// Returns the administrator's mail rules.
-pub fn mail_rules(directory: &Directory) -> Vec<MailRule> {
-    directory.get::<StoredMailRules>(Uuid::nil()).unwrap_or_default().0
+pub fn mail_rules(directory: &Directory) -> Result<Vec<MailRule>, UnreadableDocument> {
+    Ok(directory.get::<StoredMailRules>(Uuid::nil())?.unwrap_or_default().0)
 }
 
 /// Returns the directory change that replaces the mail rules.

@@ -49,7 +49,8 @@ impl StoredScript {
 }
 
 /// Returns the scripts of an account or a domain, or the administrator's for the nil UUID, sorted
-/// by name.
+/// by name. An unreadable script is omitted, which results in the implicit keep that a failing
+/// script would cause (RFC 5228 §2.10.6).
 pub fn scripts(directory: &Directory, owner: Uuid) -> Vec<StoredScript> {
     let stored = directory.get_prefixed::<StoredScript>(owner.as_bytes());
     let mut scripts: Vec<_> = stored.into_iter().map(|(_, script)| script).collect();

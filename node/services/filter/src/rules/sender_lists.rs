@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use posthouse_directory::{Change, Directory, Document, DocumentSpace, name, parse_networks};
+use posthouse_directory::{
+    Change, Directory, Document, DocumentSpace, UnreadableDocument, name, parse_networks,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -168,17 +170,20 @@ fn is_within_domain(host: &str, domain: &str) -> bool {
 }
 
 /// Returns the sender list of an account or a domain, or the global list for the nil UUID.
-pub fn sender_list(directory: &Directory, owner: Uuid) -> SenderList {
-    directory.get(owner).unwrap_or_default()
+pub fn sender_list(directory: &Directory, owner: Uuid) -> Result<SenderList, UnreadableDocument> {
+    Ok(directory.get(owner)?.unwrap_or_default())
 }
 
 /// Returns the same list as [`sender_list`], with network groups expanded to their networks.
-pub fn resolved_sender_list(directory: &Directory, owner: Uuid) -> SenderList {
-    let mut list = sender_list(directory, owner);
+pub fn resolved_sender_list(
+    directory: &Directory,
+    owner: Uuid,
+) -> Result<SenderList, UnreadableDocument> {
+    let mut list = sender_list(directory, owner)?;
     for entry in list.allow.iter_mut().chain(&mut list.block).filter(|one| one.starts_with('@')) {
-        *entry = directory.expand_network_groups(entry);
+        *entry = directory.try_expand_network_groups(entry)?;
     }
-    list
+    Ok(list)
 }
 
 /// Returns the directory change that replaces the owner's sender list.

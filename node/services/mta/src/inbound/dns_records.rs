@@ -349,7 +349,7 @@ impl Mta {
         let mut record =
             expected.check(RecordType::TXT, |found| found.iter().filter(is_spf).count() == 1).await;
         record.found.retain(|text| is_spf(&text));
-        let relay = self.directory.relay_for(&format!("x@{}", domain.name));
+        let relay = self.directory.relay_for(&format!("x@{}", domain.name)).ok().flatten();
         record.value = match record.found.first() {
             // The existing mechanisms serve other senders, so the suggested value keeps them.
             Some(existing) if !existing.contains(" mx") => {

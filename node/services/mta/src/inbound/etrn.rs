@@ -25,9 +25,7 @@ impl Mta {
     /// queued.
     pub async fn flush_domain(&self, name: &str) -> Reply {
         let domain = self.directory.domain_by_name(name);
-        let Some(domain) =
-            domain.filter(|domain| self.directory.split_domain_host(domain.id).is_some())
-        else {
+        let Some(domain) = domain.filter(|domain| self.directory.is_split_domain(domain.id)) else {
             return Reply::EtrnNotAllowed;
         };
         let now = self.env.clock.monotonic();

@@ -49,7 +49,7 @@ fn cause(reply: Reply) -> String {
         | TooManyConnections => "limit",
         SenderNotOwned | FromNotOwned | OwnDomainOnly | RecipientRestricted
         | ExternalSenderDenied | AuthRequired | TlsRequired => "rights",
-        StoreUnavailable | DiskFull | NoMemory => "storage",
+        StoreUnavailable | ConfigurationError | DiskFull | NoMemory => "storage",
         _ => "other",
     };
     cause.to_owned()

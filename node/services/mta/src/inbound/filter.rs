@@ -12,7 +12,7 @@ mod reputation;
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use posthouse_directory::{DeliveryTarget, DomainId, key, name, parse_hosts};
+use posthouse_directory::{DeliveryTarget, DomainId, UnreadableDocument, key, name, parse_hosts};
 use posthouse_filter::{
     auth_results,
     bayes_training::{BayesTableCache, TrainingQueue, training_sample},
@@ -165,9 +165,11 @@ impl Mta {
         let origin = user.is_none().then(|| self.original_client(peer, message)).flatten();
         let is_device = || self.may_relay(peer.address) || !self.is_trusted_relay(peer.address);
         if user.is_some() || origin.is_none() && is_device() {
-            return Ok(self.filter_outbound(peer, user, transaction, message).await);
+            let result = self.filter_outbound(peer, user, transaction, message).await;
+            return result.map_err(|_| Reply::ConfigurationError);
         }
         let check = self.inbound_check(peer, origin, transaction, message).await;
+        let check = check.map_err(|_| Reply::ConfigurationError)?;
         let message = message.clone();
         // The message is tokenised separately for each domain.
         if message.len().saturating_mul(check.domains.len()) <= MAX_INLINE_BYTES {
@@ -212,7 +214,7 @@ impl Mta {
         origin: Option<(IpAddr, String)>,
         transaction: &Transaction,
         message: &[u8],
-    ) -> InboundCheck {
+    ) -> Result<InboundCheck, UnreadableDocument> {
         let dns = origin.as_ref().and_then(|_| self.resolver.as_ref()?.first());
         let (client, helo) = origin.unwrap_or_else(|| (peer.address, peer.helo.clone()));
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
@@ -227,7 +229,7 @@ impl Mta {
         for (id, name) in self.recipient_domains(transaction) {
             let bayes =
                 self.filter.bayes_tables.get(&self.directory, id, self.env.clock.monotonic());
-            let (bayes, senders) = (bayes.await, resolved_sender_list(&self.directory, id.0));
+            let (bayes, senders) = (bayes.await, resolved_sender_list(&self.directory, id.0)?);
             domains.push(DomainPolicy { domain: Some((id, name)), senders, bayes });
         }
         let has = |group: &str| {
@@ -237,7 +239,7 @@ impl Mta {
         };
         let raters = ScannerAddress::parse_list(&self.directory.text(key::FILTER_EXTERNAL_SCORER))
             .unwrap_or_default();
-        InboundCheck {
+        Ok(InboundCheck {
             filter: self.filter.clone(),
             env: self.env.clone(),
             dns,
@@ -251,9 +253,9 @@ impl Mta {
             thresholds: self.spam_thresholds(),
             ip_dnsbls: list(key::FILTER_DNSBLS),
             uri_dnsbls: list(key::FILTER_URIBLS),
-            senders: resolved_sender_list(&self.directory, Uuid::nil()),
+            senders: resolved_sender_list(&self.directory, Uuid::nil())?,
             domains,
-            rules: ActiveMailRules::load(&self.directory, false, has),
+            rules: ActiveMailRules::load(&self.directory, false, has)?,
             attachment_policy: self.attachment_policy(transaction),
             scanner_config: self.scanner_config(),
             external_filter: raters.into_iter().next(),
@@ -264,7 +266,7 @@ impl Mta {
                 .recipients
                 .iter()
                 .all(|to| name::is_role(to.address.local())),
-        }
+        })
     }
 
     pub(super) fn scanner_config(&self) -> ScannerConfig {

@@ -60,7 +60,10 @@ impl Mta {
             DeliveryTarget::Mailbox(account) => self.directory.is_address_of(*account, &text),
             DeliveryTarget::Remote(_) => false,
         };
-        let closed = self.directory.restricted_recipient(&text, user);
+        let closed = self
+            .directory
+            .restricted_recipient(&text, user)
+            .map_err(|_| Reply::ConfigurationError)?;
         if let Some(closed) = closed {
             self.retain_address_owner(closed, &text, targets);
             if targets.is_empty() {
@@ -69,7 +72,10 @@ impl Mta {
                 );
             }
         }
-        let limited: MailLimitViolations = self.directory.apply_mail_limits(user, targets);
+        let limited: MailLimitViolations = self
+            .directory
+            .apply_mail_limits(user, targets)
+            .map_err(|_| Reply::ConfigurationError)?;
         match limited {
             MailLimitViolations { sender: true, .. } if !targets.iter().any(owns_address) => {
                 Err(Reply::OwnDomainOnly)
@@ -111,11 +117,14 @@ impl Mta {
         address: &Address,
         targets: &mut Vec<DeliveryTarget>,
     ) -> Result<bool, Reply> {
+        if name::is_role(address.local()) {
+            return Ok(false);
+        }
         let text = address.to_string();
         let closed = self
             .directory
             .restricted_recipient(&text, None)
-            .filter(|_| !name::is_role(address.local()));
+            .map_err(|_| Reply::ConfigurationError)?;
         let never_sends =
             |list: &AccountId| self.is_list(*list) && !self.directory.send_as(*list).members;
         let Some(closed) = closed.filter(never_sends) else { return Ok(false) };

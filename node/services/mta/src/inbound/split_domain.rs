@@ -29,7 +29,9 @@ impl Mta {
         address: &Address,
     ) -> Option<Result<Vec<DeliveryTarget>, Reply>> {
         let domain = self.directory.domain_by_name(address.domain())?;
-        let relay = self.directory.split_domain_host(domain.id)?;
+        let Ok(relay) = self.directory.split_domain_host(domain.id).transpose()? else {
+            return Some(Err(Reply::ConfigurationError));
+        };
         let text = address.to_string();
         let accept = || Ok(vec![DeliveryTarget::Remote(text.clone())]);
         let now = self.env.clock.monotonic();

@@ -71,7 +71,9 @@ impl SubmissionService for Mta {
 impl Mta {
     /// Returns the view of an authenticated account that a mail transaction needs.
     pub fn session_user(&self, account: &Account, acting: Option<AccountId>) -> AuthenticatedUser {
-        let max_message_size = self.directory.own_mail_limits(account.id).message_bytes;
+        // If the limits are unreadable, `apply_restrictions` defers the recipients.
+        let max_message_size =
+            self.directory.own_mail_limits(account.id).unwrap_or_default().message_bytes;
         let own = |domain: &Arc<Domain>| domain.id == account.domain;
         let default_domain = self.directory.domains().into_iter().find(own);
         let default_domain = default_domain.map(|domain| domain.name.clone()).unwrap_or_default();

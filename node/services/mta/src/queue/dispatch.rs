@@ -102,7 +102,7 @@ impl QueueContext {
         let host = recipient.address.rsplit_once('@').map(|(_, host)| host);
         let domain = host.and_then(|host| self.directory.domain_by_name(host));
         recipient.notify & FLAG_MAILBOX == 0
-            && domain.is_some_and(|domain| self.directory.split_domain_host(domain.id).is_some())
+            && domain.is_some_and(|domain| self.directory.is_split_domain(domain.id))
             && {
                 let found = self.directory.resolve(&recipient.address);
                 (found.targets.is_empty() && !found.left && found.limit.is_none())

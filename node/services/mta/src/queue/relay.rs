@@ -52,6 +52,7 @@ impl QueueContext {
             Some(local) => self.directory.split_domain_host(local.id),
             None => self.directory.relay_for(sender),
         };
+        let relay = relay.map_err(|error| error.to_string())?;
         relay.map(|relay| RelayTarget::from_config(relay, self.auth.as_ref())).transpose()
     }
 }

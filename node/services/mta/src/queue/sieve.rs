@@ -354,7 +354,7 @@ impl QueueContext {
         let limited =
             self.directory.apply_mail_limits(Some(AccountId(incoming.mailbox.0)), &mut target);
         if header.all(LOOP_FIELD).any(is_own_loop)
-            || limited.any()
+            || !limited.is_ok_and(|limited| !limited.any())
             || to.eq_ignore_ascii_case(primary)
         {
             return false;

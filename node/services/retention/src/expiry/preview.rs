@@ -57,7 +57,7 @@ impl ExpiryRunner<'_> {
         proposed: &RetentionPolicy,
     ) -> ExpiryPreview {
         let set = |level| match level == scope {
-            true => proposed.clone(),
+            true => Ok(proposed.clone()),
             false => self.directory.configured_retention(level),
         };
         let with_policy = |account: Account| {
@@ -67,7 +67,9 @@ impl ExpiryRunner<'_> {
                 RetentionScope::All,
             ];
             let [own, domain, all] = levels.contains(&scope).then(|| levels.map(set))?;
-            let rules = effective_policy(&account, own, domain.with_defaults(all));
+            // Nothing expires in a mailbox that an unreadable policy covers.
+            let rules =
+                effective_policy(&account, own.ok()?, domain.ok()?.with_defaults(all.ok()?));
             expires_mail(&rules).then_some((account, rules))
         };
         let all: Vec<(Account, RetentionPolicy)> =

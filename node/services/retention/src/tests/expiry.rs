@@ -1,4 +1,4 @@
-use posthouse_directory::{RetentionPolicy, RetentionScope};
+use posthouse_directory::{DocumentSpace, RetentionPolicy, RetentionScope, UnreadableDocument};
 use posthouse_store::{
     AuditAction, AuditLogQuery, Call, RecoverableChange, RecoverableFilter, RequestId, UidSet,
 };
@@ -226,6 +226,27 @@ async fn recoverable_items_period_follows_the_domain() {
         .change(crate::retained::removal_change(&fixture.directory, &anna, Default::default()))
         .await;
     assert_eq!(fixture.directory.recovery_days(anna.id), 365, "of a kept mailbox, too");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_expires_under_an_unreadable_policy() {
+    let fixture = RetentionFixture::new().await;
+    let anna = fixture.user("anna").await;
+    fixture.append(&anna, "Junk", 9, &[MESSAGE]).await;
+    fixture.backdate(&anna, 9).await;
+    fixture.change(rules(r#"{"junk": 8, "bin": 0}"#).set(RetentionScope::All)).await;
+    let (space, key) = (DocumentSpace::Retention, anna.id.0.as_bytes().to_vec());
+    let value = Some(r#"{"junk": "never"}"#.to_owned());
+    fixture.change(Change::PutDocument { space, key: key.clone(), value }).await;
+
+    let run = fixture.runner().run(&|| true).await.unwrap();
+    assert_eq!((run.messages, run.failed), (0, 1));
+    assert_eq!(fixture.directory.recovery_days(anna.id), RetentionPolicy::MAX_RECOVERY_DAYS);
+    assert_eq!(fixture.directory.unreadable_documents(), [UnreadableDocument { space, key }]);
+
+    fixture.change(RetentionPolicy::default().set(RetentionScope::User(anna.id))).await;
+    assert!(fixture.directory.unreadable_documents().is_empty());
+    assert_eq!(fixture.expire().await.0, 1);
 }
 
 #[test]

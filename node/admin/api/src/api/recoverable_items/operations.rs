@@ -90,7 +90,7 @@ impl<'a> RecoverableItems<'a> {
         id: Uuid,
     ) -> Result<Self, Problem> {
         let (directory, owner) = (&context.directory, AccountId(id));
-        let owner_name = match (directory.account(owner), directory.retained_mailbox(owner)) {
+        let owner_name = match (directory.account(owner), directory.retained_mailbox(owner)?) {
             (None, Some(_)) => retained_mailboxes::authorize_access(context, caller, id)?,
             (account, _) => {
                 let room =

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use posthouse_cluster::Environment;
-use posthouse_directory::{DeliveryTarget, key};
+use posthouse_directory::{DeliveryTarget, UnreadableDocument, key};
 use posthouse_filter::{
     attachments::{self, Attachment, AttachmentKind},
     rules::{ActiveMailRules, Decision, RuleInput},
@@ -153,16 +153,16 @@ impl Mta {
         user: Option<&AuthenticatedUser>,
         transaction: &Transaction,
         message: &Arc<Vec<u8>>,
-    ) -> Option<FilterResult> {
+    ) -> Result<Option<FilterResult>, UnreadableDocument> {
         let scanners = self.scanner_config();
         if scanners.addresses.is_empty() && !may_have_attachments(message) {
-            return None;
+            return Ok(None);
         }
         let own = user.map(|user| DeliveryTarget::Mailbox(user.account));
         let is_in =
             |address: &str| own.as_ref().is_some_and(|own| self.target_belongs_to(own, address));
         let rules =
-            ActiveMailRules::load(&self.directory, true, |group| is_in(group).then_some(true));
+            ActiveMailRules::load(&self.directory, true, |group| is_in(group).then_some(true))?;
         let mut policy = self.attachment_policy(transaction);
         // Devices have no queue, and they give their files names such as `log-host.example.com`.
         let is_device = user.is_none() && !self.is_trusted_relay(peer.address);
@@ -185,7 +185,7 @@ impl Mta {
             ScanRequest { client, helo, sender: &sender, recipients: &recipients, message };
         let (found, scanned) = tokio::join!(found, scanners.scan(&self.filter, &request));
         let input = RuleInput::new(message, client, &sender, &recipients);
-        outbound_result(policy.decide(found, &rules, &input), scanned, client, user)
+        Ok(outbound_result(policy.decide(found, &rules, &input), scanned, client, user))
     }
 }
 
