@@ -82,11 +82,15 @@ async fn metrics(
     Ok((kind, (context.metrics)() + &health_metrics(&context)).into_response())
 }
 
-/// Renders the gauges for disk and peer health. They bypass the metrics recorder, which would keep the series of a removed node
-/// forever.
+/// Renders the gauges for the health of the disk, the documents and the peers. They bypass the
+/// metrics recorder, which would keep the series of a removed node forever.
 fn health_metrics(context: &HttpContext) -> String {
     let own = u8::from(disk_full(context).is_some());
     let mut text = format!("# TYPE posthouse_disk_full gauge\nposthouse_disk_full {own}\n");
+    let unreadable = context.directory.unreadable_documents().len();
+    text += &format!(
+        "# TYPE posthouse_unreadable_documents gauge\nposthouse_unreadable_documents {unreadable}\n"
+    );
     let peers = context.cluster.peers();
     let mut gauge = |name: &str, value: fn(&PeerHealth) -> Option<bool>| {
         text += &format!("# TYPE {name} gauge\n");

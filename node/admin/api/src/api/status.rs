@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_auth::membership::HealthProblem;
 use posthouse_cluster::GroupStatus;
-use posthouse_directory::AccountFilter;
+use posthouse_directory::{AccountFilter, UnreadableDocument};
 use posthouse_store::SpoolId;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -281,6 +281,9 @@ fn problems(
     }
     for problem in context.plans().alerts() {
         add(problem.grave, problem.message, &problem.remedy);
+    }
+    for document in context.directory.unreadable_documents() {
+        add(true, document.to_string(), UnreadableDocument::REMEDY);
     }
     problems.extend(tls::problems(context));
     problems.sort_by_key(|problem| !problem.grave);
