@@ -9,6 +9,7 @@ mod resolver;
 mod send_as;
 mod sender_restrictions;
 mod sharing;
+mod subaddress;
 #[cfg(test)]
 mod tests;
 mod trigram;

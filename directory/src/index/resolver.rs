@@ -6,8 +6,9 @@
 //! has a mailbox. An alias `anna` that expands to `anna` and `bob` therefore delivers a copy to
 //! each, and no loop loses mail.
 //!
-//! Mail for leavers is routed according to the leaver policy; see `leaver`.
+//! Groups are expanded in `distribution_list`, and mail for leavers is routed in `leaver`.
 
+mod distribution_list;
 mod leaver;
 #[cfg(test)]
 mod tests;
@@ -96,12 +97,6 @@ impl Index {
             Some(domain) => ParsedAddress::Local(domain, folded),
             None => ParsedAddress::External(format!("{}@{host}", local.trim())),
         })
-    }
-
-    /// Returns whether `local` is a subaddress of a role address.
-    fn is_role_subaddress(&self, local: &str) -> bool {
-        let separator = self.configuration.text(crate::key::SUBADDRESS_SEPARATOR);
-        name::subaddress_bases(local, &separator).any(name::is_role)
     }
 
     /// Returns the single user who receives all mail for a name, provided that the user is reached
@@ -292,41 +287,12 @@ impl<'a> Resolver<'a> {
                 self.deliver_to_user(account);
             }
             AccountKindView::Contact(_) => self.deliver_to_contact(address, account),
-            AccountKindView::Group(_) => {
-                if !self.enter_group(account.id) {
-                    return self.trace(address, format!("group {}, already visited", account.name));
-                }
-                let members = account.members();
-                let count = members.len();
-                self.trace(address, format!("group {} ({count} members)", account.name));
-                let before = self.deliveries;
-                self.expand_members(members, depth + 1);
-                self.groups.insert((self.flags, account.id), self.deliveries > before);
-            }
+            AccountKindView::Group(_) => self.expand_distribution_list(address, account, depth),
             AccountKindView::Resource(resource) => {
-                if !self.enter_group(account.id) {
-                    return self
-                        .trace(address, format!("resource {}, already visited", account.name));
-                }
-                let count = resource.managers.len();
-                self.trace(address, format!("resource {}, looked after by {count}", account.name));
-                let before = self.deliveries;
-                self.expand_members(resource.managers.iter().copied(), depth + 1);
-                self.groups.insert((self.flags, account.id), self.deliveries > before);
+                self.expand_managers(address, account, resource, depth)
             }
             AccountKindView::Alias(_) => {}
         }
-    }
-
-    /// Marks a group as visited, and returns whether its members still need to be expanded. A
-    /// repeat visit counts as a delivery if the first visit produced a target.
-    fn enter_group(&mut self, group: AccountId) -> bool {
-        let known = self.groups.get(&(self.flags, group)).copied();
-        self.deliveries += usize::from(known == Some(true));
-        if known.is_none() {
-            self.groups.insert((self.flags, group), false);
-        }
-        known.is_none()
     }
 
     fn deliver_to_contact(&mut self, address: &str, account: &AccountView<'_>) {
@@ -344,29 +310,6 @@ impl<'a> Resolver<'a> {
                 }
             }
             None => self.trace(address, format!("contact {}, without an address", account.name)),
-        }
-    }
-
-    fn expand_members(&mut self, members: impl Iterator<Item = AccountId>, depth: usize) {
-        if self.exceeds_depth(depth) {
-            return;
-        }
-        let index: &'a Index = self.index;
-        for account in members.filter_map(|id| index.view(id)) {
-            let within_limit = match &account.kind {
-                // Individual users are not traced, because groups can be large.
-                AccountKindView::User(_) => self.deliver_to_user(&account),
-                AccountKindView::Contact(_)
-                | AccountKindView::Group(_)
-                | AccountKindView::Resource(_) => {
-                    self.deliver_to(account.name, &account, depth);
-                    self.resolution.targets.len() < MAX_TARGETS
-                }
-                AccountKindView::Alias(_) => true,
-            };
-            if !within_limit {
-                return;
-            }
         }
     }
 
