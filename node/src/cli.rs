@@ -4,17 +4,16 @@
 mod backup;
 mod manual;
 mod ports;
-pub(crate) mod setup;
+mod setup;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use clap::{Args, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use posthouse_appliance::ApplianceCommand;
 use posthouse_cli::{ApiCommand, CliSession, ClusterUpdateCommand, say};
-use posthouse_datadir::PortProfile;
 
-use crate::logging;
+use crate::{logging, run::RunArguments};
 
 /// Self-hosted mail and groupware server. Source: AGPL-3.0-or-later.
 #[derive(Debug, Parser)]
@@ -85,29 +84,6 @@ enum UpdateCommand {
     /// Perform a rolling update of all appliances in the cluster.
     #[command(subcommand)]
     Cluster(ClusterUpdateCommand),
-}
-
-/// Options for running the node.
-#[derive(Clone, Debug, Args)]
-pub(crate) struct RunArguments {
-    /// Port profile for services that `node.toml` does not configure: well-known ports,
-    /// unprivileged ports on 127.0.0.1, or any free ports.
-    #[arg(long, value_enum)]
-    pub(crate) listen: Option<PortProfile>,
-    /// Set up a new node from this answers file (TOML). Defaults to the systemd credential
-    /// `answers`, if it exists.
-    #[arg(long)]
-    pub(crate) answers: Option<PathBuf>,
-    /// Highest cluster feature level to support, in addition to the limit in `node.toml`. Used
-    /// while a release is on trial.
-    #[arg(long, env = "POSTHOUSE_MAX_LEVEL", hide = true)]
-    pub(crate) max_level: Option<u32>,
-    /// Log format.
-    #[arg(long, value_enum, default_value_t)]
-    pub(crate) log_format: logging::LogFormat,
-    /// Log filter, such as `info,mail=debug`.
-    #[arg(long, env = "POSTHOUSE_LOG")]
-    pub(crate) log_filter: Option<String>,
 }
 
 /// Runs the command given on the command line.

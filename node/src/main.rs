@@ -11,10 +11,12 @@ mod join;
 mod keepalive;
 mod listen;
 mod logging;
+mod orphaned_store;
 mod privileges;
 mod replica_removal;
 mod restore;
 mod run;
+mod setup;
 mod start;
 mod web_ui;
 

@@ -10,69 +10,30 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use posthouse_cluster::{GroupId, MachineError, Node, OpenError};
+use posthouse_cluster::{GroupId, Node};
 use posthouse_datadir::DataDirectory;
-use posthouse_directory::{StoreId, StoreInfo};
-
-use crate::start::open_store;
 
 /// Removes this node's replica of a store and frees its disk space.
 pub(crate) async fn remove_replica(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
     node.stop_group(GroupId(store)).await?;
     finish_removal(node, layout, store).await?;
-    let (data, from, to) = (layout.data.clone(), layout.store(store), layout.removed_store(store));
-    run_blocking(node, move || {
-        ignore_not_found(fs::rename(from, to))?;
-        sync_directory(&data)
-    })
-    .await?;
+    rename_store(node, layout, store, layout.removed_store(store)).await?;
     purge(node, layout, store).await
 }
 
-/// Stops a store that the directory does not list, but keeps its files. After a recovery with an
-/// older directory, they may be the last copy of a user's mail.
-pub(crate) async fn preserve_orphaned_store(
+/// Durably renames the directory of a stopped store, if the directory exists.
+pub(crate) async fn rename_store(
     node: &Node,
     layout: &DataDirectory,
     store: u64,
+    to: PathBuf,
 ) -> Result<()> {
-    checkpoint_store(node, layout, store).await?;
-    node.stop_group(GroupId(store)).await?;
-    let (data, from, to) = (layout.data.clone(), layout.store(store), layout.orphaned_store(store));
+    let (data, from) = (layout.data.clone(), layout.store(store));
     run_blocking(node, move || {
         ignore_not_found(fs::rename(from, to))?;
         sync_directory(&data)
     })
-    .await?;
-    Ok(node.forget_group(GroupId(store)).await?)
-}
-
-/// Durably writes the changes that exist only in the Raft log to the store's files, before the
-/// group is dropped from the log.
-async fn checkpoint_store(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
-    let id = GroupId(store);
-    // After a restart, the store has not been opened yet.
-    if node.group(id).is_none() && node.stored_groups().contains(&id) {
-        let info = StoreInfo { id: StoreId(store), ..StoreInfo::default() };
-        if let Err(error) = open_store(node, layout, &info, &[]).await {
-            use OpenError::{Damaged, Machine, StateBehindLog};
-            match error.downcast_ref() {
-                // These errors are permanent, so a retry would not help.
-                Some(
-                    Damaged(_)
-                    | StateBehindLog(_)
-                    | Machine(MachineError::Corrupt(_) | MachineError::Damaged(_)),
-                ) => {
-                    tracing::warn!(target: "warning", store, "kept without its last changes: {error:#}");
-                }
-                _ => return Err(error),
-            }
-        }
-    }
-    match node.group(id) {
-        Some(group) => group.checkpoint().await.context("its last changes cannot be written"),
-        None => Ok(()),
-    }
+    .await
 }
 
 /// Finishes a [`remove_replica`] that a crash interrupted. Does nothing if no removal is pending.
@@ -217,11 +178,13 @@ fn sync_directory(folder: &Path) -> io::Result<()> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use posthouse_cluster::{Environment, NodeId, NodeOptions};
+    use posthouse_directory::{StoreId, StoreInfo};
     use posthouse_store::{MailboxId, Quota, Request, Response};
 
     use super::*;
+    use crate::start::open_store;
 
     /// The last step of the removal that was completed before the crash.
     #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
@@ -233,7 +196,7 @@ mod tests {
         All,
     }
 
-    async fn node(layout: &DataDirectory) -> Node {
+    pub(crate) async fn node(layout: &DataDirectory) -> Node {
         let options = NodeOptions::standalone(NodeId(1), layout.log());
         Node::open(Environment::real(), options).await.unwrap()
     }
@@ -315,44 +278,5 @@ mod tests {
         assert!(kept.exists() && !is_marked_for_reset(&own));
         assert!(own.join(PRE_RESET_DIR).join("store.db").exists(), "until the new copy is whole");
         node.shutdown().await.unwrap();
-    }
-
-    /// Copies a directory recursively in its current state.
-    fn copy_tree(from: &Path, to: &Path) {
-        fs::create_dir_all(to).unwrap();
-        for entry in fs::read_dir(from).unwrap() {
-            let entry = entry.unwrap();
-            let to = to.join(entry.file_name());
-            match entry.file_type().unwrap().is_dir() {
-                true => copy_tree(&entry.path(), &to),
-                false => drop(fs::copy(entry.path(), to).unwrap()),
-            }
-        }
-    }
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn orphaned_store_keeps_logged_changes_after_power_loss() {
-        let (id, home) = (StoreId(7), 1);
-        let info = StoreInfo { id, home, replicas: vec![home], ..StoreInfo::default() };
-        let (before, after) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let [before, after] = [&before, &after].map(|at| DataDirectory::create(at.path()).unwrap());
-        let first = node(&before).await;
-        let store = open_store(&first, &before, &info, &[]).await.unwrap();
-        store.group().checkpoint().await.unwrap();
-        // A power failure loses all database changes since the last checkpoint.
-        copy_tree(&before.store(id.0), &after.store(id.0));
-        let mailbox = MailboxId(uuid::Uuid::from_u128(0x1234_5678_9abc_def0_1234_5678_9abc_def0));
-        let quota = Quota::default();
-        store.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
-        copy_tree(&before.log(), &after.log());
-        drop(store);
-        first.shutdown().await.unwrap();
-
-        let second = node(&after).await;
-        preserve_orphaned_store(&second, &after, id.0).await.unwrap();
-        assert!(!second.stored_groups().contains(&GroupId(id.0)));
-        second.shutdown().await.unwrap();
-        let kept = fs::read(after.orphaned_store(id.0).join("store.db")).unwrap();
-        assert!(kept.windows(16).any(|bytes| bytes == mailbox.0.as_bytes()));
     }
 }

@@ -7,6 +7,7 @@ mod certificate_sync;
 mod cluster;
 mod dkim_keys;
 mod etrn;
+mod listeners;
 mod machine_accounts;
 mod mail;
 mod mailbox_provisioner;
@@ -14,35 +15,36 @@ mod metrics;
 mod remote_images;
 mod scrubber;
 mod services;
+mod setup_wizard;
 mod signals;
 mod sources;
+mod tasks;
 #[cfg(test)]
 mod testing;
 mod unattended_setup;
 
-use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc, time::Duration};
-
-use anyhow::{Context, Result, bail};
-use posthouse_api::UnboundPort;
-use posthouse_auth::{ConnectionLimiter, ServerTls};
-use posthouse_cluster::network::Network;
-use posthouse_datadir::{DataDirectory, NodeConfig, Port, notice::SetupNotice, write_file};
-use posthouse_provisioning::{
-    Answers, BindDiagnosis, ClusterJoiner, PreflightChecker, apply, web as setup_pages,
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
 };
-use tokio::net::TcpListener;
+
+use anyhow::{Context, Result};
+use clap::Args;
+use posthouse_auth::ServerTls;
+use posthouse_cluster::network::Network;
+use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
+use posthouse_provisioning::Answers;
 use tokio_util::sync::CancellationToken;
 
-use self::certificate_sync::CertificateSync;
 pub(crate) use self::cluster::CLUSTER_CA_SECRET;
+use self::{certificate_sync::CertificateSync, services::NodeResources};
 use crate::{
     certificates,
-    cli::RunArguments,
-    cli::setup as output,
     join::DataDirJoiner,
-    listen::{self, UnboundPorts},
-    restore::{self, DataDirRestorer},
-    start::{LazyNode, OpenNode, SetupOpener, open},
+    logging, restore,
+    setup::{apply_answers, read_answers},
+    start::{LazyNode, OpenNode, open},
 };
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -53,8 +55,28 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between log messages while the node waits for the directory.
 const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The listeners of the services.
-pub(crate) type Listeners = Vec<(Port, TcpListener)>;
+/// Options for running the node.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct RunArguments {
+    /// Port profile for services that `node.toml` does not configure: well-known ports,
+    /// unprivileged ports on 127.0.0.1, or any free ports.
+    #[arg(long, value_enum)]
+    pub(crate) listen: Option<PortProfile>,
+    /// Set up a new node from this answers file (TOML). Defaults to the systemd credential
+    /// `answers`, if it exists.
+    #[arg(long)]
+    pub(crate) answers: Option<PathBuf>,
+    /// Highest cluster feature level to support, in addition to the limit in `node.toml`. Used
+    /// while a release is on trial.
+    #[arg(long, env = "POSTHOUSE_MAX_LEVEL", hide = true)]
+    pub(crate) max_level: Option<u32>,
+    /// Log format.
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) log_format: logging::LogFormat,
+    /// Log filter, such as `info,mail=debug`.
+    #[arg(long, env = "POSTHOUSE_LOG")]
+    pub(crate) log_filter: Option<String>,
+}
 
 pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     let layout = DataDirectory::create(data)?;
@@ -68,28 +90,8 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     signals::stop_on_signal(stop.clone());
     let tls = certificates::prepare(&layout.tls(), &config.host)?;
     let metrics = metrics::install()?;
-    let mut opened = match config.host.is_empty() {
-        true => None,
-        false => Some(open(&layout, &config).await?),
-    };
-    let is_set_up = opened
-        .as_ref()
-        .is_some_and(|open| open.identity.trust.joined || open.parts.directory.is_set_up());
-    if !is_set_up {
-        let lazy = LazyNode::new(layout.clone(), config.clone(), opened.take());
-        if !set_up(&layout, &config, &tls, arguments, &lazy, &stop).await? {
-            return close(lazy.take().await).await;
-        }
-        let profile = config.profile;
-        let trial_level = arguments.max_level;
-        config = NodeConfig { profile, trial_level, ..NodeConfig::load(&layout.data)? };
-        certificates::reload(&layout.tls(), &config.host, &[], &tls)?;
-        opened = lazy.take().await;
-    }
-    let open = match opened {
-        Some(open) => open,
-        // The node has joined a cluster and is not open yet.
-        None => open(&layout, &config).await?,
+    let Some(open) = open_or_set_up(&layout, &mut config, &tls, arguments, &stop).await? else {
+        return Ok(());
     };
     // A killed process may have left the address file behind, which would suggest that this process
     // is already serving.
@@ -109,21 +111,11 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
             tracing::error!(target: "error", "{error:#}");
         }
     }
-    let listeners = bind(&config, &open.unbound).await;
-    let outcome = match listeners {
+    let outcome = match listeners::bind(&config, &open.unbound).await {
         Ok(listeners) => {
-            services::run(
-                services::NodeResources {
-                    layout: &layout,
-                    config: &config,
-                    tls,
-                    open: &open,
-                    metrics,
-                },
-                listeners,
-                stop,
-            )
-            .await
+            let node =
+                NodeResources { layout: &layout, config: &config, tls, open: &open, metrics };
+            services::run(node, listeners, stop).await
         }
         Err(error) => Err(error),
     };
@@ -134,6 +126,40 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         // A failed shutdown is ignored, because the restart recovers from it.
         Ok(services::ExitReason::Restart) => Err(restart_process()),
         outcome => outcome.map(drop).and(closed),
+    }
+}
+
+/// Opens the node, and sets it up first if necessary, which updates `config`. Returns `None` if the
+/// node is stopped before it is set up.
+async fn open_or_set_up(
+    layout: &DataDirectory,
+    config: &mut NodeConfig,
+    tls: &ServerTls,
+    arguments: &RunArguments,
+    stop: &CancellationToken,
+) -> Result<Option<OpenNode>> {
+    let mut opened = match config.host.is_empty() {
+        true => None,
+        false => Some(open(layout, config).await?),
+    };
+    let is_set_up = opened
+        .as_ref()
+        .is_some_and(|open| open.identity.trust.joined || open.parts.directory.is_set_up());
+    if !is_set_up {
+        let lazy = LazyNode::new(layout.clone(), config.clone(), opened.take());
+        if !set_up(layout, config, tls, arguments, &lazy, stop).await? {
+            return close(lazy.take().await).await.map(|()| None);
+        }
+        let profile = config.profile;
+        let trial_level = arguments.max_level;
+        *config = NodeConfig { profile, trial_level, ..NodeConfig::load(&layout.data)? };
+        certificates::reload(&layout.tls(), &config.host, &[], tls)?;
+        opened = lazy.take().await;
+    }
+    match opened {
+        Some(open) => Ok(Some(open)),
+        // The node has joined a cluster and is not open yet.
+        None => open(layout, config).await.map(Some),
     }
 }
 
@@ -239,85 +265,7 @@ async fn set_up(
         unattended_setup::UnattendedOutcome::Applied => return Ok(true),
         unattended_setup::UnattendedOutcome::Stopped => return Ok(false),
     }
-    let code = setup_pages::WebSetup::generate_code();
-    let host = nix::unistd::gethostname()
-        .ok()
-        .and_then(|name| name.into_string().ok())
-        .unwrap_or_default();
-    let opener = Arc::new(SetupOpener(lazy.clone()));
-    let setup = setup_pages::WebSetup::new(
-        code.clone(),
-        checker(&layout.data, config),
-        opener,
-        VERSION,
-        host,
-    );
-    setup.set_joiner(Arc::new(joiner));
-    setup.set_restorer(Arc::new(DataDirRestorer::new(layout, config, lazy)));
-    let addresses = config.addresses().into_iter().filter(|(port, _)| *port == Port::Admin);
-    let listeners = bind_all(addresses.collect()).await?;
-    write_address_file(layout, &local_addresses(&listeners)?)?;
-    let Some(address) = listeners.first().and_then(|(_, listener)| listener.local_addr().ok())
-    else {
-        bail!("the admin port is turned off in node.toml: set the node up with `posthouse setup`");
-    };
-    if !(SetupNotice { code: code.clone(), port: address.port() }).publish()? {
-        println!(
-            "This node is not set up yet. Open  https://{address}/  and give this code:  {code}"
-        );
-        println!(
-            "Or set it up here: posthouse setup --data {} (stop this first).",
-            layout.data.display()
-        );
-    }
-    signals::notify_ready("waiting for set-up");
-    warn_if_web_ui_missing();
-    let stop_wizard = stop.child_token();
-    let mut tasks = tokio::task::JoinSet::new();
-    for (_, listener) in listeners {
-        let router =
-            posthouse_api::with_web_ui(setup_pages::router(setup.clone()), &crate::web_ui::WEB_UI);
-        let options = services::http_options(
-            Some(tls.clone()),
-            ConnectionLimiter::new(),
-            services::SETUP_LIMITS,
-        );
-        tasks.spawn(posthouse_http::serve(listener, options, router, stop_wizard.clone()));
-    }
-    let done = tokio::select! {
-        host = setup.finished() => {
-            println!("{host} is set up.");
-            true
-        }
-        () = stop.cancelled() => false,
-    };
-    SetupNotice::withdraw();
-    if done {
-        unattended_setup::clear_problem_file(layout);
-    }
-    // The response to the last request is still sent, because `serve` lets running requests finish.
-    stop_wizard.cancel();
-    while tasks.join_next().await.is_some() {}
-    Ok(done)
-}
-
-/// Sets up the node or joins a cluster, as the answers specify.
-async fn apply_answers(
-    answers: &Answers,
-    joiner: &dyn ClusterJoiner,
-    lazy: &Arc<LazyNode>,
-) -> Result<()> {
-    if answers.join.is_some() {
-        let joined = posthouse_provisioning::join(answers, joiner).await?;
-        tracing::info!(target: "config", cluster = joined.cluster, node = joined.node, "joined as the answers file says");
-        println!("This is node {} of {} now.", joined.node, joined.cluster);
-        return Ok(());
-    }
-    let outcome = apply(answers, &SetupOpener(lazy.clone())).await?;
-    tracing::info!(target: "config", host = answers.host, "set up from the answers file");
-    println!("{} is set up.", answers.host);
-    output::print_outcome(&outcome);
-    Ok(())
+    setup_wizard::run(joiner, tls, lazy, stop).await
 }
 
 fn answers(arguments: &RunArguments) -> Result<Option<Answers>> {
@@ -326,7 +274,7 @@ fn answers(arguments: &RunArguments) -> Result<Option<Answers>> {
         Some(Path::new(&folder).join("answers")).filter(|path| path.exists())
     };
     let path = arguments.answers.clone().or_else(from_systemd);
-    path.map(|path| output::read_answers(&path)).transpose()
+    path.map(|path| read_answers(&path)).transpose()
 }
 
 /// Logs how to obtain the web UI if the binary was built without it.
@@ -337,62 +285,4 @@ fn warn_if_web_ui_missing() {
             "this program was built without its web pages: install Node.js 20.19 or later with npm, and install Posthouse again"
         );
     }
-}
-
-/// Returns the set-up checks for a node with this data directory and configuration.
-pub(crate) fn checker(data: &Path, config: &NodeConfig) -> PreflightChecker {
-    let named = |(port, address): (Port, SocketAddr)| (port.name().to_owned(), address);
-    // The admin port is excluded because the running node uses it.
-    let busy = |port: Port| matches!(port, Port::Admin);
-    let listen =
-        config.addresses().into_iter().filter(|(port, _)| !busy(*port)).map(named).collect();
-    PreflightChecker { data: data.to_owned(), listen }
-}
-
-/// Binds the service ports that are currently free, so that one busy port does not block the other
-/// services.
-async fn bind(config: &NodeConfig, unbound: &UnboundPorts) -> Result<Listeners> {
-    let mut listeners = Vec::new();
-    // The cluster links have already bound their port.
-    let addresses = config.addresses().into_iter().filter(|(port, _)| *port != Port::Nodes);
-    for (port, address) in addresses {
-        if let Some(listener) = unbound.try_bind(port, address).await? {
-            listeners.push((port, listener));
-        }
-    }
-    match unbound.problems().first() {
-        Some(UnboundPort { service, address, reason, remedy }) if listeners.is_empty() => {
-            bail!("no port is free: {service} cannot listen on {address}: {reason}; {remedy}")
-        }
-        _ => Ok(listeners),
-    }
-}
-
-async fn bind_all(addresses: Vec<(Port, SocketAddr)>) -> Result<Listeners> {
-    let mut listeners = Vec::new();
-    for (port, address) in addresses {
-        let listener = listen::bind(address).await.map_err(|error| {
-            let BindDiagnosis { reason, remedy, .. } = BindDiagnosis::from_error(address, &error);
-            anyhow::anyhow!("{} cannot listen on {address}: {reason}; {remedy}", port.name())
-        })?;
-        listeners.push((port, listener));
-    }
-    Ok(listeners)
-}
-
-fn local_addresses(listeners: &Listeners) -> Result<Vec<(Port, SocketAddr)>> {
-    listeners.iter().map(|(port, listener)| Ok((*port, listener.local_addr()?))).collect()
-}
-
-/// Writes the addresses of the services and the cluster links to a file, for the CLI and for
-/// administrators.
-fn write_address_file(layout: &DataDirectory, bound: &[(Port, SocketAddr)]) -> Result<()> {
-    let mut addresses = BTreeMap::new();
-    for (port, mut address) in bound.iter().copied() {
-        if address.ip().is_unspecified() {
-            address.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
-        }
-        addresses.entry(port).or_insert(address);
-    }
-    write_file(&layout.addresses(), serde_json::to_string_pretty(&addresses)?.as_bytes(), false)
 }

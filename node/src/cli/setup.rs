@@ -2,19 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::Args;
 use posthouse_cli::say;
 use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 use posthouse_provisioning::{
-    Answers, PreflightCheck, PreflightChecker, SetupOutcome, apply_with_progress, probe_directory,
-    terminal,
+    Answers, PreflightCheck, PreflightChecker, apply_with_progress, probe_directory, terminal,
 };
 
 use crate::{
     join::DataDirJoiner,
     privileges::switch_to_data_dir_owner,
-    run::checker,
+    setup::{checker, print_outcome, read_answers, system_hostname},
     start::{LazyNode, SetupOpener},
 };
 
@@ -105,33 +104,11 @@ pub(super) fn print_start_hint(layout: &DataDirectory) {
     }
 }
 
-/// Prints the generated passwords, which are shown only once, and any warnings.
-pub(crate) fn print_outcome(outcome: &SetupOutcome) {
-    for generated in &outcome.generated {
-        say!("Password of {} (shown only now): {}", generated.address, generated.password.expose());
-    }
-    if let Some(account) = &outcome.joined {
-        say!("The directory is joined: {account}.");
-    }
-    for warning in &outcome.warnings {
-        say!("Warning: {warning}");
-    }
-}
-
-pub(crate) fn read_answers(path: &Path) -> Result<Answers> {
-    let text = std::fs::read_to_string(path)
-        .with_context(|| format!("the answers file {} cannot be read", path.display()))?;
-    Ok(Answers::from_toml(&text)?)
-}
-
 async fn prompt_for_answers(
     checker: PreflightChecker,
     ports: &[PreflightCheck],
 ) -> Result<Answers> {
-    let host = nix::unistd::gethostname()
-        .ok()
-        .and_then(|name| name.into_string().ok())
-        .unwrap_or_default();
+    let host = system_hostname();
     let mut checks = checker.run("", "").await;
     checks.extend_from_slice(ports);
     let runtime = tokio::runtime::Handle::current();

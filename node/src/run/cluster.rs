@@ -38,7 +38,6 @@ use parking_lot::Mutex;
 use posthouse_api::SourceControl;
 use posthouse_cluster::{
     Node, NodeId, Timestamp,
-    env::BoxFuture,
     link::{Links, Peer},
     network::{Network, Service},
 };
@@ -48,11 +47,10 @@ use posthouse_jobs::Leadership;
 use posthouse_migration::{MigrationScheduler, Migrations};
 use posthouse_mta::tracking::MessageTracker;
 use posthouse_provisioning::NodeState;
-use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::services::{TaskResult, interruptible_task};
+use super::tasks::ServiceTasks;
 use crate::{
     identity::{NodeIdentity, TrustStore},
     start::OpenNode,
@@ -116,7 +114,8 @@ impl Cluster {
         open: &OpenNode,
         layout: &DataDirectory,
         config: &NodeConfig,
-        (sources, tracking): (Arc<dyn SourceControl>, Option<MessageTracker>),
+        sources: Arc<dyn SourceControl>,
+        tracking: Option<MessageTracker>,
         stop: CancellationToken,
     ) -> Arc<Self> {
         let this = Self {
@@ -143,39 +142,28 @@ impl Cluster {
         Arc::new(this)
     }
 
-    /// Starts the cluster's request handlers and background tasks. The tasks end when `stop` is
-    /// cancelled.
-    pub(super) fn start(
-        self: &Arc<Self>,
-        tasks: &mut JoinSet<TaskResult>,
-        stop: &CancellationToken,
-    ) {
+    /// Starts the cluster's request handlers and background tasks.
+    pub(super) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
         let holder = Arc::new(secure_channel::LeaderChannel(Arc::downgrade(self)));
         self.parts.auth.set_netlogon_forwarder(holder);
         self.links.serve_join(Arc::new(join_handler::NodeJoinHandler(self.clone())));
         self.links.serve(Service::NODE, Arc::new(status::NodeRequestHandler(Arc::downgrade(self))));
-        let mut spawn = |name, task: BoxFuture<()>| {
-            tasks.spawn(interruptible_task(name, stop.clone(), task));
-        };
-        spawn("cluster-follow", Box::pin(local_state::run(self.clone())));
-        spawn("cluster-report", Box::pin(registration::run(self.clone())));
-        spawn("cluster-status", Box::pin(status::run(self.clone())));
-        spawn("cluster-govern", Box::pin(controller::run(self.clone())));
-        spawn("cluster-expiry", Box::pin(expiry::run(self.clone())));
-        spawn("cluster-reconcile", Box::pin(store_membership::run(self.clone())));
-        spawn("cluster-moves", Box::pin(mailbox_moves::run(self.clone())));
-        spawn("cluster-successions", Box::pin(mailbox_transfer::run(self.clone())));
-        spawn("cluster-archive", Box::pin(archive::run(self.clone())));
+        tasks.spawn_interruptible(local_state::run(self.clone()));
+        tasks.spawn_interruptible(registration::run(self.clone()));
+        tasks.spawn_interruptible(status::run(self.clone()));
+        tasks.spawn_interruptible(controller::run(self.clone()));
+        tasks.spawn_interruptible(expiry::run(self.clone()));
+        tasks.spawn_interruptible(store_membership::run(self.clone()));
+        tasks.spawn_interruptible(mailbox_moves::run(self.clone()));
+        tasks.spawn_interruptible(mailbox_transfer::run(self.clone()));
+        tasks.spawn_interruptible(archive::run(self.clone()));
         let NodeState { directory, auth, stores, node, .. } = self.parts.clone();
         let migrations = Migrations::new(directory, auth, stores);
         let runner = MigrationScheduler::new(migrations, node, self.node.copy_rate().clone());
-        spawn(
-            "cluster-migrations",
-            Box::pin(runner.with_scratch_dir(self.layout.unpacked()).run()),
-        );
-        spawn("cluster-keeping", Box::pin(retention::run(self.clone())));
-        spawn("cluster-bins", Box::pin(retention::purge_recoverable_items(self.clone())));
-        spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
+        tasks.spawn_interruptible(runner.with_scratch_dir(self.layout.unpacked()).run());
+        tasks.spawn_interruptible(retention::run(self.clone()));
+        tasks.spawn_interruptible(retention::purge_recoverable_items(self.clone()));
+        tasks.spawn_interruptible(recovery::run(self.clone()));
     }
 
     /// Completes when the process should restart.

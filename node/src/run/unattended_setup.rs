@@ -21,9 +21,10 @@ use posthouse_datadir::{
 use posthouse_provisioning::{ClusterJoiner, JoinOutcome};
 use tokio_util::sync::CancellationToken;
 
-use super::{apply_answers, output, signals};
+use super::signals;
 use crate::{
     join::{self, DataDirJoiner, JoinOptions},
+    setup::{apply_answers, read_answers},
     start::LazyNode,
 };
 
@@ -104,7 +105,7 @@ async fn try_apply(
     lazy: &Arc<LazyNode>,
     stop: &CancellationToken,
 ) -> Result<bool> {
-    let answers = output::read_answers(path)?;
+    let answers = read_answers(path)?;
     if answers.directory.as_ref().is_some_and(|directory| directory.join.is_some()) {
         tokio::select! {
             () = stop.cancelled() => return Ok(false),

@@ -7,7 +7,9 @@ use posthouse_directory::{DirectoryUpdate, StoreInfo, key};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::{Cluster, run_blocking};
-use crate::{corruption, replica_removal, start::open_store};
+use crate::{
+    corruption, orphaned_store::preserve_orphaned_store, replica_removal, start::open_store,
+};
 
 /// The interval between reconciliations when the directory reports no change.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -162,7 +164,7 @@ impl Cluster {
     /// Preserves the files of a store that the directory does not list.
     async fn preserve_orphaned_store(&self, store: GroupId) {
         let folder = self.layout.orphaned_store(store.0);
-        match replica_removal::preserve_orphaned_store(&self.node, &self.layout, store.0).await {
+        match preserve_orphaned_store(&self.node, &self.layout, store.0).await {
             Ok(()) => {
                 tracing::warn!(target: "warning", store = store.0, folder = %folder.display(), "the directory does not know this store: its files are kept there");
             }

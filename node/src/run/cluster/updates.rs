@@ -21,8 +21,7 @@ use posthouse_api_types::{RoundState, UpdateRound};
 use posthouse_cluster::network::{Network, Service};
 use posthouse_datadir::{update_protocol, write_file};
 use posthouse_jobs::Job;
-use tokio::{sync::mpsc, task::JoinSet};
-use tokio_util::sync::CancellationToken;
+use tokio::sync::mpsc;
 
 use self::{
     host::ApplianceHost,
@@ -31,7 +30,7 @@ use self::{
     staging::StagedUpdate,
 };
 use super::{Cluster, run_blocking};
-use crate::run::services::{TaskResult, interruptible_task};
+use crate::run::tasks::ServiceTasks;
 
 /// The interval at which the node that is being updated is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -75,17 +74,12 @@ impl UpdateManager {
         })
     }
 
-    /// Starts handling requests from other nodes and coordinating any rollout, until `stop` is
-    /// cancelled.
-    pub(in crate::run) fn start(
-        self: &Arc<Self>,
-        tasks: &mut JoinSet<TaskResult>,
-        stop: &CancellationToken,
-    ) {
+    /// Starts handling requests from other nodes and coordinating any rollout.
+    pub(in crate::run) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
         self.cluster
             .links
             .serve(Service::UPDATES, Arc::new(UpdateRequestHandler(Arc::downgrade(self))));
-        tasks.spawn(interruptible_task("updates", stop.clone(), self.clone().coordinate_rollout()));
+        tasks.spawn_interruptible(self.clone().coordinate_rollout());
     }
 
     /// Drives the rollout, one step at a time.

@@ -1,0 +1,97 @@
+//! Builds the components that the protocol servers and the background jobs share.
+
+use std::sync::Arc;
+
+use anyhow::Result;
+use posthouse_datadir::NodeConfig;
+use posthouse_filter::bayes_training::TrainingQueue;
+use posthouse_mta::{Mta, QueueContext};
+use posthouse_net::dns::Resolver;
+use posthouse_provisioning::NodeState;
+use tokio_util::sync::CancellationToken;
+
+use super::NodeResources;
+use crate::run::{
+    cluster::{Cluster, ClusterSources, UpdateManager, message_tracking},
+    mail::MailService,
+    sources::LocalSources,
+};
+
+/// The components that the protocol servers and the background jobs share.
+pub(super) struct ServiceComponents {
+    pub(super) cluster: Arc<Cluster>,
+    pub(super) sources: Arc<ClusterSources>,
+    pub(super) updates: Arc<UpdateManager>,
+    pub(super) resolver: Resolver,
+    pub(super) mta: Arc<Mta>,
+    pub(super) queue: Arc<QueueContext>,
+    pub(super) mail: MailService,
+}
+
+impl ServiceComponents {
+    pub(super) fn new(
+        node: &NodeResources<'_>,
+        training: TrainingQueue,
+        stop: CancellationToken,
+    ) -> Result<Self> {
+        let local = LocalSources::start(&node.open.parts);
+        let tracking = message_tracking::open_tracking_log(&node.layout.data);
+        let cluster = Cluster::new(
+            node.open,
+            node.layout,
+            node.config,
+            local.clone(),
+            tracking.clone(),
+            stop,
+        );
+        let sources = Arc::new(ClusterSources { local, cluster: cluster.clone() });
+        let updates = UpdateManager::new(cluster.clone());
+        let NodeState { directory, auth, stores, env, .. } = &node.open.parts;
+        let (host, tls) = (&node.config.host, &node.tls);
+        auth.register_tls_listener(tls.clone());
+        let resolver = resolver(node.config)?;
+        let mut mta = Mta::new(
+            stores.clone(),
+            directory.clone(),
+            auth.clone(),
+            tls.clone(),
+            host.clone(),
+            env.clone(),
+        )
+        .with_resolver(resolver.clone())
+        .with_trainer(training);
+        let mut queue = QueueContext::new(
+            stores.clone(),
+            directory.clone(),
+            resolver.clone(),
+            host.clone(),
+            env.clone(),
+        )?
+        .with_auth(auth.clone())
+        .with_zones(zones());
+        if let Some(tracking) = tracking {
+            mta = mta.with_tracker(tracking.clone());
+            queue = queue.with_tracker(tracking);
+        }
+        let mta = Arc::new(mta);
+        let mail = MailService::new(mta.clone(), cluster.clone());
+        Ok(Self { cluster, sources, updates, resolver, mta, queue: Arc::new(queue), mail })
+    }
+}
+
+/// Returns a resolver that uses the DNS server from `node.toml`, or the system configuration.
+fn resolver(config: &NodeConfig) -> Result<Resolver> {
+    let resolver = match config.dns {
+        Some(server) => Resolver::with_server(server),
+        None => Resolver::system(),
+    };
+    resolver.map_err(|error| anyhow::anyhow!("the DNS configuration cannot be used: {error}"))
+}
+
+/// Returns the time zone database, with the system time zone as the default for calendars that
+/// specify none.
+pub(super) fn zones() -> posthouse_groupware::TimeZones {
+    let zones = posthouse_groupware::TimeZones::default();
+    let here = jiff::tz::TimeZone::system();
+    here.iana_name().and_then(|name| zones.with_default(name)).unwrap_or(zones)
+}

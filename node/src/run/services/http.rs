@@ -1,0 +1,105 @@
+//! Assembles the router of the HTTPS and admin ports: the admin API, the web UI, JMAP and DAV.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use posthouse_api::{Backups, HttpContext};
+use posthouse_api_types::LocalToken;
+use posthouse_auth::ServerTls;
+use posthouse_calendar::{CalendarService, CalendarServiceState};
+use posthouse_dav::{DavContext, DavState};
+use posthouse_jmap::{JmapContext, JmapSharedState};
+use posthouse_mta::{HttpClient, Mta};
+use posthouse_provisioning::NodeState;
+
+use super::{
+    NodeResources,
+    components::{ServiceComponents, zones},
+    readiness::{except_directory_on_full_disk, groups, ready},
+};
+use crate::{
+    run::{VERSION, backups::BackupService, remote_images::RemoteImageFetcher},
+    web_ui::WEB_UI,
+};
+
+/// Builds the router. This also writes the local token for the CLI to the data directory.
+pub(super) fn router(
+    node: &NodeResources<'_>,
+    components: &ServiceComponents,
+) -> Result<axum::Router> {
+    let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
+    let api = Arc::new(api_context(node, components)?);
+    let calendar = Arc::new(calendar_service(node, components.mta.clone()));
+    let dav = DavContext { service: calendar.clone(), shared: DavState::default() };
+    let jmap = JmapContext {
+        directory: directory.clone(),
+        stores,
+        env,
+        host: node.config.host.clone(),
+        calendar_service: calendar,
+        submission_service: components.mta.clone(),
+        shared: JmapSharedState::default(),
+        image_client: Arc::new(RemoteImageFetcher(HttpClient::new(components.resolver.clone()))),
+    };
+    let router = posthouse_api::router(api.clone(), &WEB_UI);
+    let router = posthouse_api::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), api);
+    Ok(posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), auth, directory))
+}
+
+fn calendar_service(node: &NodeResources<'_>, mta: Arc<Mta>) -> CalendarService {
+    let NodeState { directory, stores, env, .. } = node.open.parts.clone();
+    CalendarService {
+        send_policy: Box::new(move |account, to| {
+            let mta = mta.clone();
+            Box::pin(async move { mta.check_invitation_recipients(&account, &to).await })
+        }),
+        state: CalendarServiceState::default(),
+        directory,
+        stores,
+        env,
+        host: node.config.host.clone(),
+        zones: zones(),
+    }
+}
+
+fn api_context(node: &NodeResources<'_>, components: &ServiceComponents) -> Result<HttpContext> {
+    let parts = &node.open.parts;
+    let NodeState { directory, auth, stores, env, .. } = parts.clone();
+    let token =
+        LocalToken::create(&node.layout.data).context("the data folder cannot be written")?;
+    let (metrics, tls, groups) = (node.metrics.clone(), node.tls.clone(), groups(parts));
+    let unbound = node.open.unbound.clone();
+    let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
+    Ok(HttpContext {
+        directory,
+        auth,
+        stores,
+        tls: tls.clone(),
+        host: node.config.host.clone(),
+        version: VERSION.to_owned(),
+        data_dir: node.layout.data.clone(),
+        started: env.clock.now(),
+        env,
+        token,
+        sources: components.sources.clone(),
+        cluster: components.cluster.control(),
+        updates: components.updates.control(),
+        backups: Backups::new(Arc::new(backups)),
+        mail: Arc::new(components.mail.clone()),
+        ready: ready(except_directory_on_full_disk(groups.clone())),
+        groups,
+        metrics: Arc::new(move || {
+            record_certificate_expiry(&tls);
+            metrics.render()
+        }),
+        unbound_ports: Arc::new(move || unbound.problems()),
+    })
+}
+
+/// Exports the expiry time of the node's primary certificate as a metric.
+fn record_certificate_expiry(tls: &ServerTls) {
+    if let Some(certificate) = tls.certificate_info() {
+        metrics::gauge!("posthouse_certificate_end_timestamp_seconds")
+            .set(certificate.validity.1 as f64);
+    }
+}

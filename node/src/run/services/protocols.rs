@@ -1,0 +1,155 @@
+//! Starts the protocol server that belongs to each listening port.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use anyhow::Result;
+use posthouse_auth::{ConnectionLimiter, ServerTls};
+use posthouse_datadir::Port;
+use posthouse_directory::{Directory, key};
+use posthouse_http::{ConnectionLimits, ServeOptions};
+use posthouse_provisioning::NodeState;
+use tokio::net::TcpListener;
+
+use super::{NodeResources, components::ServiceComponents, http};
+use crate::run::tasks::ServiceTasks;
+
+/// Where users can obtain the source code (AGPL-3.0 §13). The web UI links to it.
+const SOURCE_CODE_NOTICE: &str = "see the Source link of the web pages";
+
+/// The contexts of all protocol servers.
+pub(super) struct ProtocolServers {
+    smtp: Arc<posthouse_smtp::SmtpContext>,
+    imap: Arc<posthouse_imap::ImapContext>,
+    pop3: Arc<posthouse_pop3::Pop3Context>,
+    ldap: Arc<posthouse_ldap::LdapContext>,
+    sieve: Arc<posthouse_managesieve::ManageSieveContext>,
+    http: axum::Router,
+    http_limiter: ConnectionLimiter,
+    directory: Directory,
+    host: String,
+    https_port: u16,
+    tls: ServerTls,
+}
+
+impl ProtocolServers {
+    /// Creates the contexts. `bound` holds the addresses of the listeners that are already bound.
+    pub(super) fn new(
+        node: &NodeResources<'_>,
+        components: &ServiceComponents,
+        bound: &[(Port, SocketAddr)],
+    ) -> Result<Self> {
+        let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
+        let (host, tls) = (node.config.host.clone(), node.tls.clone());
+        let smtp = posthouse_smtp::SmtpContext::new(components.mta.clone(), Default::default());
+        let imap = posthouse_imap::ImapContext::new(posthouse_imap::ImapServices {
+            directory: directory.clone(),
+            auth: auth.clone(),
+            stores: stores.clone(),
+            tls: tls.clone(),
+            limiter: ConnectionLimiter::new(),
+            env: env.clone(),
+            host: host.clone(),
+            source_url: SOURCE_CODE_NOTICE.to_owned(),
+        });
+        let pop3 = posthouse_pop3::Pop3Context::new(posthouse_pop3::Pop3Services {
+            directory: directory.clone(),
+            auth: auth.clone(),
+            stores: stores.clone(),
+            tls: tls.clone(),
+            limiter: ConnectionLimiter::new(),
+            env: env.clone(),
+            host: host.clone(),
+        });
+        let ldap = posthouse_ldap::LdapContext::new(
+            directory.clone(),
+            auth.clone(),
+            tls.clone(),
+            ConnectionLimiter::new(),
+        )
+        .with_stores(stores);
+        let sieve = posthouse_managesieve::ManageSieveContext {
+            directory: directory.clone(),
+            auth,
+            tls: tls.clone(),
+            limiter: ConnectionLimiter::new(),
+        };
+        // A bound port takes precedence, because the operating system may have chosen it.
+        let mut addresses = bound.iter().copied().chain(node.config.addresses());
+        let https = addresses.find(|(port, _)| *port == Port::Https);
+        Ok(Self {
+            smtp: Arc::new(smtp),
+            imap,
+            pop3,
+            ldap: Arc::new(ldap),
+            sieve: Arc::new(sieve),
+            http: http::router(node, components)?,
+            http_limiter: ConnectionLimiter::new(),
+            directory,
+            host,
+            https_port: https.map_or(443, |(_, address)| address.port()),
+            tls,
+        })
+    }
+
+    /// Serves the protocol of `port` on `listener`.
+    pub(super) fn start(&self, port: Port, listener: TcpListener, tasks: &mut ServiceTasks) {
+        let stop = tasks.stop.clone();
+        match port {
+            Port::Smtp | Port::Submission | Port::Submissions => {
+                use posthouse_smtp::session::ListenerMode;
+                let mode = match port {
+                    Port::Smtp => ListenerMode::Transfer,
+                    Port::Submission => ListenerMode::Submission,
+                    _ => ListenerMode::SubmissionTls,
+                };
+                tasks.spawn(posthouse_smtp::serve(listener, mode, self.smtp.clone(), stop));
+            }
+            Port::Imap | Port::Imaps => {
+                use posthouse_imap::TlsMode::{Implicit, StartTls};
+                let mode = if port == Port::Imap { StartTls } else { Implicit };
+                tasks.spawn(posthouse_imap::serve(listener, mode, self.imap.clone(), stop));
+            }
+            Port::Pop3 | Port::Pop3s => {
+                use posthouse_pop3::TlsMode::{Implicit, StartTls};
+                let mode = if port == Port::Pop3 { StartTls } else { Implicit };
+                tasks.spawn(posthouse_pop3::serve(listener, mode, self.pop3.clone(), stop));
+            }
+            Port::Sieve => {
+                tasks.spawn(posthouse_managesieve::serve(listener, self.sieve.clone(), stop))
+            }
+            Port::Ldap | Port::Ldaps => {
+                use posthouse_ldap::ListenerMode::{ImplicitTls, StartTls};
+                let mode = if port == Port::Ldap { StartTls } else { ImplicitTls };
+                tasks.spawn(posthouse_ldap::serve(listener, mode, self.ldap.clone(), stop));
+            }
+            Port::Http => {
+                let router = posthouse_http::autodiscover_router(&self.host)
+                    .merge(posthouse_http::redirect_to_https(&self.host, self.https_port));
+                let server = posthouse_http::serve(listener, self.http_options(None), router, stop);
+                tasks.spawn_fallible(port.name(), server);
+            }
+            Port::Https | Port::Admin => {
+                let mut router = self.http.clone();
+                if port == Port::Admin {
+                    router = posthouse_http::for_admin_port(router, self.https_port);
+                }
+                let options = self.http_options(Some(self.tls.clone()));
+                tasks.spawn_fallible(
+                    port.name(),
+                    posthouse_http::serve(listener, options, router, stop),
+                );
+            }
+            // The cluster links listen on this port.
+            Port::Nodes => {}
+        }
+    }
+
+    fn http_options(&self, tls: Option<ServerTls>) -> ServeOptions {
+        let directory = self.directory.clone();
+        let limits = move || ConnectionLimits {
+            total: directory.integer(key::SESSIONS_TOTAL),
+            per_address: directory.integer(key::SESSIONS_PER_ADDRESS),
+        };
+        ServeOptions { tls, limiter: self.http_limiter.clone(), limits: Arc::new(limits) }
+    }
+}

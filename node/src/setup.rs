@@ -1,0 +1,63 @@
+//! The set-up steps that `posthouse setup` and `posthouse run` share.
+
+use std::{net::SocketAddr, path::Path, sync::Arc};
+
+use anyhow::{Context, Result};
+use posthouse_cli::say;
+use posthouse_datadir::{NodeConfig, Port};
+use posthouse_provisioning::{Answers, ClusterJoiner, PreflightChecker, SetupOutcome, apply};
+
+use crate::start::{LazyNode, SetupOpener};
+
+/// Returns the set-up checks for a node with this data directory and configuration.
+pub(crate) fn checker(data: &Path, config: &NodeConfig) -> PreflightChecker {
+    let named = |(port, address): (Port, SocketAddr)| (port.name().to_owned(), address);
+    // The admin port is excluded because the running node uses it.
+    let busy = |port: Port| matches!(port, Port::Admin);
+    let listen =
+        config.addresses().into_iter().filter(|(port, _)| !busy(*port)).map(named).collect();
+    PreflightChecker { data: data.to_owned(), listen }
+}
+
+/// Returns the host name of the machine, or an empty string if it is unknown.
+pub(crate) fn system_hostname() -> String {
+    nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok()).unwrap_or_default()
+}
+
+pub(crate) fn read_answers(path: &Path) -> Result<Answers> {
+    let text = std::fs::read_to_string(path)
+        .with_context(|| format!("the answers file {} cannot be read", path.display()))?;
+    Ok(Answers::from_toml(&text)?)
+}
+
+/// Sets up the node or joins a cluster, as the answers specify.
+pub(crate) async fn apply_answers(
+    answers: &Answers,
+    joiner: &dyn ClusterJoiner,
+    lazy: &Arc<LazyNode>,
+) -> Result<()> {
+    if answers.join.is_some() {
+        let joined = posthouse_provisioning::join(answers, joiner).await?;
+        tracing::info!(target: "config", cluster = joined.cluster, node = joined.node, "joined as the answers file says");
+        println!("This is node {} of {} now.", joined.node, joined.cluster);
+        return Ok(());
+    }
+    let outcome = apply(answers, &SetupOpener(lazy.clone())).await?;
+    tracing::info!(target: "config", host = answers.host, "set up from the answers file");
+    println!("{} is set up.", answers.host);
+    print_outcome(&outcome);
+    Ok(())
+}
+
+/// Prints the generated passwords, which are shown only once, and any warnings.
+pub(crate) fn print_outcome(outcome: &SetupOutcome) {
+    for generated in &outcome.generated {
+        say!("Password of {} (shown only now): {}", generated.address, generated.password.expose());
+    }
+    if let Some(account) = &outcome.joined {
+        say!("The directory is joined: {account}.");
+    }
+    for warning in &outcome.warnings {
+        say!("Warning: {warning}");
+    }
+}
