@@ -19,6 +19,8 @@ pub(super) mod message_tracking;
 mod operations;
 mod recovery;
 mod registration;
+mod request_handler;
+mod requests;
 mod reseed;
 mod retention;
 mod secure_channel;
@@ -147,7 +149,10 @@ impl Cluster {
         let holder = Arc::new(secure_channel::LeaderChannel(Arc::downgrade(self)));
         self.parts.auth.set_netlogon_forwarder(holder);
         self.links.serve_join(Arc::new(join_handler::NodeJoinHandler(self.clone())));
-        self.links.serve(Service::NODE, Arc::new(status::NodeRequestHandler(Arc::downgrade(self))));
+        self.links.serve(
+            Service::NODE,
+            Arc::new(request_handler::NodeRequestHandler(Arc::downgrade(self))),
+        );
         tasks.spawn_interruptible(local_state::run(self.clone()));
         tasks.spawn_interruptible(registration::run(self.clone()));
         tasks.spawn_interruptible(status::run(self.clone()));

@@ -17,7 +17,8 @@ use posthouse_directory::{
 
 use super::{
     Cluster,
-    group_state::{GroupState, NodeStatuses, replica_status},
+    group_state::{GroupState, replica_status},
+    status::NodeStatuses,
 };
 
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(1);

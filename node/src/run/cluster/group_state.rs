@@ -1,63 +1,15 @@
 //! Derives the state of a Raft group from its leader's status or, without a leader, from the
 //! statuses of all responding members.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use posthouse_api_types::MembershipChange;
-use posthouse_cluster::{Group, GroupId, GroupStatus, MemberStatus, Members, NodeId, Timestamp};
-use serde::{Deserialize, Serialize};
+use posthouse_cluster::{GroupId, GroupStatus, MemberStatus, Members, NodeId, Timestamp};
 
-use super::status::{NodeStatus, ReplicaStatus};
+use super::status::{NodeStatuses, ReplicaStatus};
 
 /// A member counts as unresponsive if the leader has not heard from it for this long.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The statuses of the nodes, including this one, by node id.
-pub(super) type NodeStatuses = BTreeMap<u64, NodeStatus>;
-
-/// The end of a group's Raft log on one node. It is reported only while the group has no quorum.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct LogPosition {
-    pub(super) group: GroupId,
-    /// The term of the last entry.
-    pub(super) term: u64,
-    /// The index of the last entry.
-    pub(super) index: u64,
-    /// The time of the last change in the log, if it is known.
-    pub(super) at: Option<Timestamp>,
-}
-
-impl LogPosition {
-    /// Reads the end of a group's log on this node. Returns `None` if the log cannot be read.
-    pub(super) async fn from_group(group: &Group) -> Option<Self> {
-        let id = group.status().id;
-        let end = group.log_end().await.ok()?;
-        let at = end.command.and_then(|command| match id {
-            GroupId::DOMAIN => posthouse_directory::proposed_at(&command),
-            _ => posthouse_store::proposed_at(&command),
-        });
-        Some(Self { group: id, term: end.term, index: end.index, at })
-    }
-
-    /// Returns the key by which logs are compared. The log with the greater key contains every
-    /// committed entry of the other.
-    fn sort_key(&self) -> (u64, u64) {
-        (self.term, self.index)
-    }
-
-    /// Returns the number of entries by which this log lags behind `other`. The result is at least
-    /// 1 if `other` is more up to date.
-    fn lag_behind(&self, other: &Self) -> u64 {
-        match self.sort_key() < other.sort_key() {
-            true => other.index.saturating_sub(self.index).max(1),
-            false => 0,
-        }
-    }
-}
 
 /// The state of a Raft group as a whole.
 #[derive(Clone, Debug, Default)]
@@ -179,7 +131,10 @@ pub(super) fn replica_status(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{
+        super::status::{LogPosition, NodeStatus},
+        *,
+    };
 
     const STORE: GroupId = GroupId(1);
 

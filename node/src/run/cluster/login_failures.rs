@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use posthouse_api::{FailureList, FailureView};
 
-use super::{Cluster, status::NodeRequest};
+use super::{Cluster, requests::NodeRequest};
 
 /// The timeout for another node's response. It is short because the web UI is waiting.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);

@@ -14,33 +14,15 @@ use posthouse_store::{
     MailboxId, MoveId, MoveRateLimit, MoveRegistry, MoveRequest, MoveRunner, MoveRunnerOptions,
     MoveStatus, MoveTransition, TransitionError,
 };
-use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::{Cluster, group_state::NodeStatuses};
+use super::{
+    Cluster,
+    status::{MoveProgress, NodeStatuses},
+};
 
 /// The interval at which the move settings are reloaded.
 const SETTINGS_POLL_INTERVAL: Duration = Duration::from_secs(5);
-
-/// The progress of a move, as reported by the node that drives it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct MoveProgress {
-    /// The id of the move.
-    pub(super) id: u128,
-    /// The number of messages copied.
-    pub(super) items_done: u64,
-    /// The number of messages in the mailbox, or 0 if it is not known yet.
-    pub(super) items: u64,
-    /// The number of bytes copied.
-    pub(super) bytes_done: u64,
-    /// The number of bytes to copy, or 0 if it is not known yet.
-    pub(super) bytes: u64,
-    /// The current phase, as one word.
-    pub(super) phase: String,
-    /// The reason why the move is waiting.
-    pub(super) problem: String,
-}
 
 /// The moves that this node drives.
 #[derive(Default)]

@@ -13,7 +13,7 @@ use posthouse_filter::bayes_training::TrainingContext;
 use posthouse_mta::tracking::{MessageTracker, TrackingQuery};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{Cluster, status::NodeRequest};
+use super::{Cluster, requests::NodeRequest};
 use crate::logging::LOG_BUFFER;
 
 /// The timeout for another node's response. It is short because the web UI is waiting.

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::{
     Cluster, api::to_cluster_error, group_state::GroupState, recovery::describe_last_change,
-    status::NodeRequest,
+    requests::NodeRequest,
 };
 
 impl Cluster {
@@ -36,13 +36,7 @@ impl Cluster {
                 plan.steps.push("an invite is made for the node that takes its place".into());
             }
             ClusterOrder::SetSite { node, site } => {
-                let info = self.member(*node)?;
-                if site.trim().is_empty() {
-                    plan.refuses.push("a site has a name".into());
-                }
-                plan.steps
-                    .push(format!("node {node} ({}) stands in site {site} from now on", info.host));
-                plan.steps.push("replicas and votes move over the next minutes where that makes them better spread".into());
+                self.plan_site_change(*node, site, &mut plan)?
             }
             ClusterOrder::RotateAuthority { finish } => self.plan_rotation(*finish, &mut plan)?,
             ClusterOrder::Promote { store, node } => {
@@ -58,28 +52,10 @@ impl Cluster {
             ClusterOrder::Drain { node } => self.plan_drain(*node, &mut plan).await?,
             ClusterOrder::Activate { node } => self.plan_activation(*node, &mut plan)?,
             ClusterOrder::SetReplicas { store, replicas } => {
-                let info = self.store_info(*store)?;
-                if *replicas < 1 || *replicas > u32::from(StoreInfo::MAX_REPLICAS) {
-                    plan.refuses
-                        .push(format!("a store has 1 to {} replicas", StoreInfo::MAX_REPLICAS));
-                }
-                plan.steps.push(format!(
-                    "store {store} gets {replicas} replicas instead of {}, as far as there are nodes",
-                    info.wanted
-                ));
+                self.plan_replica_count(*store, *replicas, &mut plan)?
             }
             ClusterOrder::Transfer { store, node } => {
-                let info = self.store_info(*store)?;
-                if !info.replicas.contains(node) {
-                    plan.refuses.push(format!("node {node} has no replica of store {store}"));
-                }
-                plan.steps.push(format!("node {node} leads store {store}; sessions go on"));
-                if info.home != *node {
-                    plan.warnings.push(format!(
-                        "the home of store {store} is node {}: leadership returns there when it is healthy",
-                        info.home
-                    ));
-                }
+                self.plan_leader_transfer(*store, *node, &mut plan)?
             }
         }
         if let Err(reason) = self.writable()
@@ -93,6 +69,61 @@ impl Cluster {
             plan.refuses.push(reason);
         }
         Ok(plan)
+    }
+
+    fn plan_site_change(
+        &self,
+        node: u64,
+        site: &str,
+        plan: &mut ClusterPlan,
+    ) -> Result<(), ClusterError> {
+        let info = self.member(node)?;
+        if site.trim().is_empty() {
+            plan.refuses.push("a site has a name".into());
+        }
+        plan.steps.push(format!("node {node} ({}) stands in site {site} from now on", info.host));
+        plan.steps.push(
+            "replicas and votes move over the next minutes where that makes them better spread"
+                .into(),
+        );
+        Ok(())
+    }
+
+    fn plan_replica_count(
+        &self,
+        store: u64,
+        replicas: u32,
+        plan: &mut ClusterPlan,
+    ) -> Result<(), ClusterError> {
+        let info = self.store_info(store)?;
+        if replicas < 1 || replicas > u32::from(StoreInfo::MAX_REPLICAS) {
+            plan.refuses.push(format!("a store has 1 to {} replicas", StoreInfo::MAX_REPLICAS));
+        }
+        plan.steps.push(format!(
+            "store {store} gets {replicas} replicas instead of {}, as far as there are nodes",
+            info.wanted
+        ));
+        Ok(())
+    }
+
+    fn plan_leader_transfer(
+        &self,
+        store: u64,
+        node: u64,
+        plan: &mut ClusterPlan,
+    ) -> Result<(), ClusterError> {
+        let info = self.store_info(store)?;
+        if !info.replicas.contains(&node) {
+            plan.refuses.push(format!("node {node} has no replica of store {store}"));
+        }
+        plan.steps.push(format!("node {node} leads store {store}; sessions go on"));
+        if info.home != node {
+            plan.warnings.push(format!(
+                "the home of store {store} is node {}: leadership returns there when it is healthy",
+                info.home
+            ));
+        }
+        Ok(())
     }
 
     /// Executes an operation. The caller must have checked that its plan has no objections.

@@ -14,8 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Cluster,
-    group_state::{GroupState, MemberState, NodeStatuses, replica_status},
+    group_state::{GroupState, MemberState, replica_status},
     run_blocking,
+    status::NodeStatuses,
 };
 
 /// The file that holds the request until it is completed.

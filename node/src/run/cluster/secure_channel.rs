@@ -9,7 +9,7 @@ use posthouse_cluster::{
     network::{LinkError, Network},
 };
 
-use super::{Cluster, status::NodeRequest};
+use super::{Cluster, requests::NodeRequest};
 
 /// Routes requests to the node that holds the secure channel.
 pub(super) struct LeaderChannel(pub(super) Weak<Cluster>);

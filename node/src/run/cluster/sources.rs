@@ -10,7 +10,7 @@ use posthouse_directory::{SourceId, SourceSpec};
 use posthouse_sources::SourceOptions;
 use serde::{Deserialize, Serialize};
 
-use super::{Cluster, status::NodeRequest};
+use super::{Cluster, requests::NodeRequest};
 
 /// How long the leader may take to synchronise a source for another node.
 const SYNC_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);

@@ -1,81 +1,23 @@
-//! The requests that nodes send to each other, the status that each node reports, and the polling
-//! of all nodes.
+//! The status that each node reports about itself, and the polling of all nodes.
 
-use std::{
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use futures_util::future::join_all;
-use posthouse_api_types::MessageSearch;
 use posthouse_cluster::{
-    GroupId, GroupStatus, NodeId, Timestamp,
-    env::BoxFuture,
-    network::{LinkError, Network, PeerState, RequestHandler, Service},
+    Group, GroupId, GroupStatus, Timestamp,
+    network::{Network, PeerState},
     placement::PlacementRules,
 };
-use posthouse_directory::SourceId;
 use posthouse_jobs::Job;
 use posthouse_store::Store;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    CachedStatus, Cluster,
-    group_state::{LogPosition, NodeStatuses},
-    mailbox_moves::MoveProgress,
-    message_tracking,
-};
+use super::{CachedStatus, Cluster, requests::NodeRequest};
 
 /// The interval at which the status of all other nodes is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The age at which a cached status is ignored.
 pub(super) const MAX_STATUS_AGE: Duration = Duration::from_secs(5);
-
-/// A request to another node.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum NodeRequest {
-    /// Returns the node's status.
-    Status,
-    /// Transfers the leadership of a group.
-    Transfer {
-        group: GroupId,
-        /// The new leader.
-        to: NodeId,
-    },
-    /// Synchronises a source now.
-    ReadSource {
-        id: SourceId,
-        /// Confirms that more accounts than the removal threshold allows have left the directory.
-        confirm: bool,
-    },
-    /// Makes the learner on the receiving node the only voter of a store.
-    Promote { group: GroupId },
-    /// Forwards a request to the domain controllers. Only the `auth` crate interprets the payload.
-    AskDomain(String),
-    /// Returns the node's failed logins.
-    Failures {
-        /// Restricts the result to this name or principal.
-        name: Option<String>,
-        /// The maximum number of results.
-        limit: usize,
-    },
-    /// Searches the node's message tracking log.
-    Messages(MessageSearch),
-    /// Returns the node's mail statistics since the given day.
-    MailCounts(u64),
-    /// Returns the reports that other mail servers have sent to the node since the given time.
-    MailReports(u64),
-    /// Trains the spam filter with a message, if the node accepted or rejected it.
-    Correct {
-        /// The id of the message in the logs.
-        id: String,
-        is_spam: bool,
-    },
-    /// Searches the node's recent log lines.
-    Log(posthouse_api_types::LogSearch),
-}
 
 /// The status that a node reports about itself. Fields that another release omits get their default
 /// values, so that a new field does not make the whole status unreadable during a rolling update.
@@ -154,8 +96,72 @@ impl ReplicaStatus {
     }
 }
 
+/// The statuses of the nodes, including this one, by node id.
+pub(super) type NodeStatuses = BTreeMap<u64, NodeStatus>;
+
+/// The end of a group's Raft log on one node. It is reported only while the group has no quorum.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct LogPosition {
+    pub(super) group: GroupId,
+    /// The term of the last entry.
+    pub(super) term: u64,
+    /// The index of the last entry.
+    pub(super) index: u64,
+    /// The time of the last change in the log, if it is known.
+    pub(super) at: Option<Timestamp>,
+}
+
+impl LogPosition {
+    /// Reads the end of a group's log on this node. Returns `None` if the log cannot be read.
+    pub(super) async fn from_group(group: &Group) -> Option<Self> {
+        let id = group.status().id;
+        let end = group.log_end().await.ok()?;
+        let at = end.command.and_then(|command| match id {
+            GroupId::DOMAIN => posthouse_directory::proposed_at(&command),
+            _ => posthouse_store::proposed_at(&command),
+        });
+        Some(Self { group: id, term: end.term, index: end.index, at })
+    }
+
+    /// Returns the key by which logs are compared. The log with the greater key contains every
+    /// committed entry of the other.
+    pub(super) fn sort_key(&self) -> (u64, u64) {
+        (self.term, self.index)
+    }
+
+    /// Returns the number of entries by which this log lags behind `other`. The result is at least
+    /// 1 if `other` is more up to date.
+    pub(super) fn lag_behind(&self, other: &Self) -> u64 {
+        match self.sort_key() < other.sort_key() {
+            true => other.index.saturating_sub(self.index).max(1),
+            false => 0,
+        }
+    }
+}
+
+/// The progress of a move, as reported by the node that drives it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct MoveProgress {
+    /// The id of the move.
+    pub(super) id: u128,
+    /// The number of messages copied.
+    pub(super) items_done: u64,
+    /// The number of messages in the mailbox, or 0 if it is not known yet.
+    pub(super) items: u64,
+    /// The number of bytes copied.
+    pub(super) bytes_done: u64,
+    /// The number of bytes to copy, or 0 if it is not known yet.
+    pub(super) bytes: u64,
+    /// The current phase, as one word.
+    pub(super) phase: String,
+    /// The reason why the move is waiting.
+    pub(super) problem: String,
+}
+
 impl Cluster {
-    async fn local_status(&self) -> NodeStatus {
+    pub(super) async fn local_status(&self) -> NodeStatus {
         let now = self.parts.env.clock.now();
         let (certificate_days, authority) = self.certificate_state(now);
         let local = self.parts.stores.local();
@@ -211,27 +217,6 @@ impl Cluster {
         statuses
     }
 
-    /// Sends a request to another node, with the default timeout.
-    pub(super) async fn send_request(
-        &self,
-        node: u64,
-        request: &NodeRequest,
-    ) -> Result<Bytes, LinkError> {
-        self.send_request_with_timeout(node, request, REQUEST_TIMEOUT).await
-    }
-
-    pub(super) async fn send_request_with_timeout(
-        &self,
-        node: u64,
-        request: &NodeRequest,
-        timeout: Duration,
-    ) -> Result<Bytes, LinkError> {
-        let to = NodeId(node);
-        let bytes = serde_json::to_vec(request)
-            .map_err(|error| LinkError::Unreachable(to, error.to_string()))?;
-        self.links.request(to, Service::NODE, bytes.into(), timeout).await
-    }
-
     async fn poll_status(&self, node: u64) {
         let response = self.send_request(node, &NodeRequest::Status).await;
         let status = response.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
@@ -257,63 +242,6 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         let members = cluster.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let members: Vec<u64> = members.map(|node| node.id).collect();
         cluster.peer_statuses.lock().retain(|node, _| members.contains(node));
-    }
-}
-
-/// Handles requests from other nodes.
-pub(super) struct NodeRequestHandler(pub(super) Weak<Cluster>);
-
-impl RequestHandler for NodeRequestHandler {
-    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
-        let cluster = self.0.upgrade();
-        Box::pin(async move {
-            let cluster = cluster.ok_or("the node is stopping")?;
-            let request = serde_json::from_slice(&request)
-                .map_err(|_| "this program does not know the question".to_owned())?;
-            match request {
-                NodeRequest::Status => serde_json::to_vec(&cluster.local_status().await)
-                    .map(Bytes::from)
-                    .map_err(|error| error.to_string()),
-                NodeRequest::Transfer { group, to } => {
-                    let found = cluster.node.group(group).ok_or("no such group here")?;
-                    tracing::info!(target: "operation", %from, group = group.0, %to, "leadership is handed over");
-                    found
-                        .transfer_leadership(to)
-                        .await
-                        .map(|()| Bytes::new())
-                        .map_err(|e| e.to_string())
-                }
-                NodeRequest::ReadSource { id, confirm } => {
-                    cluster.sync_source_for_peer(id, confirm).await.map(Bytes::from)
-                }
-                NodeRequest::Promote { group } => {
-                    let text = cluster.promote_locally(group).await?;
-                    Ok(Bytes::from(text))
-                }
-                NodeRequest::AskDomain(request) => {
-                    let response = cluster.parts.auth.handle_netlogon_request(&request).await;
-                    response.map(Bytes::from)
-                }
-                NodeRequest::Failures { name, limit } => {
-                    cluster.local_login_failures(name.as_deref(), limit)
-                }
-                NodeRequest::Messages(search) => {
-                    message_tracking::encode_response(&cluster.local_messages(&search).await)
-                }
-                NodeRequest::MailReports(since) => {
-                    message_tracking::encode_response(&cluster.local_reports(since).await)
-                }
-                NodeRequest::Correct { id, is_spam } => message_tracking::encode_response(
-                    &Vec::from_iter(cluster.reclassify_locally(&id, is_spam).await),
-                ),
-                NodeRequest::Log(search) => {
-                    message_tracking::encode_response(&cluster.local_log(&search))
-                }
-                NodeRequest::MailCounts(since) => {
-                    message_tracking::encode_response(&cluster.local_counts(since).await)
-                }
-            }
-        })
     }
 }
 

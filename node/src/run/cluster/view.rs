@@ -14,8 +14,8 @@ use posthouse_directory::{MembershipState, NodeInfo, StoreInfo};
 
 use super::{
     Cluster,
-    group_state::{GroupState, NodeStatuses, leader_status, replica_status},
-    status::NodeStatus,
+    group_state::{GroupState, leader_status, replica_status},
+    status::{NodeStatus, NodeStatuses},
 };
 
 /// The clock skew above which a warning is shown.

@@ -1,0 +1,65 @@
+//! Dispatches the requests that other nodes send to this node.
+
+use std::sync::Weak;
+
+use bytes::Bytes;
+use posthouse_cluster::{NodeId, env::BoxFuture, network::RequestHandler};
+
+use super::{Cluster, message_tracking, requests::NodeRequest};
+
+/// Handles requests from other nodes.
+pub(super) struct NodeRequestHandler(pub(super) Weak<Cluster>);
+
+impl RequestHandler for NodeRequestHandler {
+    fn handle(&self, from: NodeId, request: Bytes) -> BoxFuture<Result<Bytes, String>> {
+        let cluster = self.0.upgrade();
+        Box::pin(async move {
+            let cluster = cluster.ok_or("the node is stopping")?;
+            let request = serde_json::from_slice(&request)
+                .map_err(|_| "this program does not know the question".to_owned())?;
+            match request {
+                NodeRequest::Status => serde_json::to_vec(&cluster.local_status().await)
+                    .map(Bytes::from)
+                    .map_err(|error| error.to_string()),
+                NodeRequest::Transfer { group, to } => {
+                    let found = cluster.node.group(group).ok_or("no such group here")?;
+                    tracing::info!(target: "operation", %from, group = group.0, %to, "leadership is handed over");
+                    found
+                        .transfer_leadership(to)
+                        .await
+                        .map(|()| Bytes::new())
+                        .map_err(|e| e.to_string())
+                }
+                NodeRequest::ReadSource { id, confirm } => {
+                    cluster.sync_source_for_peer(id, confirm).await.map(Bytes::from)
+                }
+                NodeRequest::Promote { group } => {
+                    let text = cluster.promote_locally(group).await?;
+                    Ok(Bytes::from(text))
+                }
+                NodeRequest::AskDomain(request) => {
+                    let response = cluster.parts.auth.handle_netlogon_request(&request).await;
+                    response.map(Bytes::from)
+                }
+                NodeRequest::Failures { name, limit } => {
+                    cluster.local_login_failures(name.as_deref(), limit)
+                }
+                NodeRequest::Messages(search) => {
+                    message_tracking::encode_response(&cluster.local_messages(&search).await)
+                }
+                NodeRequest::MailReports(since) => {
+                    message_tracking::encode_response(&cluster.local_reports(since).await)
+                }
+                NodeRequest::Correct { id, is_spam } => message_tracking::encode_response(
+                    &Vec::from_iter(cluster.reclassify_locally(&id, is_spam).await),
+                ),
+                NodeRequest::Log(search) => {
+                    message_tracking::encode_response(&cluster.local_log(&search))
+                }
+                NodeRequest::MailCounts(since) => {
+                    message_tracking::encode_response(&cluster.local_counts(since).await)
+                }
+            }
+        })
+    }
+}

@@ -1,0 +1,83 @@
+//! The requests that nodes send to each other.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use posthouse_api_types::MessageSearch;
+use posthouse_cluster::{
+    GroupId, NodeId,
+    network::{LinkError, Network, Service},
+};
+use posthouse_directory::SourceId;
+use serde::{Deserialize, Serialize};
+
+use super::Cluster;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A request to another node.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum NodeRequest {
+    /// Returns the node's status.
+    Status,
+    /// Transfers the leadership of a group.
+    Transfer {
+        group: GroupId,
+        /// The new leader.
+        to: NodeId,
+    },
+    /// Synchronises a source now.
+    ReadSource {
+        id: SourceId,
+        /// Confirms that more accounts than the removal threshold allows have left the directory.
+        confirm: bool,
+    },
+    /// Makes the learner on the receiving node the only voter of a store.
+    Promote { group: GroupId },
+    /// Forwards a request to the domain controllers. Only the `auth` crate interprets the payload.
+    AskDomain(String),
+    /// Returns the node's failed logins.
+    Failures {
+        /// Restricts the result to this name or principal.
+        name: Option<String>,
+        /// The maximum number of results.
+        limit: usize,
+    },
+    /// Searches the node's message tracking log.
+    Messages(MessageSearch),
+    /// Returns the node's mail statistics since the given day.
+    MailCounts(u64),
+    /// Returns the reports that other mail servers have sent to the node since the given time.
+    MailReports(u64),
+    /// Trains the spam filter with a message, if the node accepted or rejected it.
+    Correct {
+        /// The id of the message in the logs.
+        id: String,
+        is_spam: bool,
+    },
+    /// Searches the node's recent log lines.
+    Log(posthouse_api_types::LogSearch),
+}
+
+impl Cluster {
+    /// Sends a request to another node, with the default timeout.
+    pub(super) async fn send_request(
+        &self,
+        node: u64,
+        request: &NodeRequest,
+    ) -> Result<Bytes, LinkError> {
+        self.send_request_with_timeout(node, request, REQUEST_TIMEOUT).await
+    }
+
+    pub(super) async fn send_request_with_timeout(
+        &self,
+        node: u64,
+        request: &NodeRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, LinkError> {
+        let to = NodeId(node);
+        let bytes = serde_json::to_vec(request)
+            .map_err(|error| LinkError::Unreachable(to, error.to_string()))?;
+        self.links.request(to, Service::NODE, bytes.into(), timeout).await
+    }
+}
