@@ -1,8 +1,10 @@
 //! Writes categorised log lines to standard error, as text or JSON.
 
 mod buffer;
+mod syslog;
 
-pub(crate) use buffer::{LOG_BUFFER, forward_to_syslog};
+pub(crate) use buffer::LOG_BUFFER;
+pub(crate) use syslog::forward_to_syslog;
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
 /// The log format.
