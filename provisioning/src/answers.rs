@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
+use posthouse_cluster::join::InviteCode;
 use serde::{Deserialize, Serialize};
 
-use crate::{Password, parse_invite_code};
+use crate::Password;
 
 /// All input to setup. Every front end fills in this structure.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -400,6 +401,11 @@ fn is_valid_link(text: &str) -> bool {
 pub(crate) fn example_code() -> String {
     let addresses = vec!["192.0.2.1:4041".to_owned()];
     posthouse_cluster::join::InviteCode::new(addresses, &[7; 32], [8; 16], [9; 16]).to_string()
+}
+
+/// Parses an invitation code without contacting the cluster, and returns the addresses in it.
+pub fn parse_invite_code(code: &str) -> Result<Vec<String>, String> {
+    code.parse::<InviteCode>().map(|code| code.addresses).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Joins an existing cluster instead of creating a domain. All setup front ends share this
 //! validation.
 
-use posthouse_cluster::{env::BoxFuture, join::InviteCode};
+use posthouse_cluster::env::BoxFuture;
 
 use crate::{Answers, ApplyError, InvalidAnswer};
 
@@ -27,11 +27,6 @@ pub struct JoinOutcome {
     pub cluster: String,
     /// The id assigned to this node.
     pub node: u64,
-}
-
-/// Parses an invitation code without contacting the cluster, and returns the addresses in it.
-pub fn parse_invite_code(code: &str) -> Result<Vec<String>, String> {
-    code.parse::<InviteCode>().map(|code| code.addresses).map_err(|error| error.to_string())
 }
 
 /// Validates the answers and joins the cluster.

@@ -21,7 +21,7 @@ pub mod web;
 
 pub use answers::{
     AliasAnswers, Answers, AnswersError, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind,
-    DirectoryTls, GroupAnswers, InvalidAnswer, UserAnswers,
+    DirectoryTls, GroupAnswers, InvalidAnswer, UserAnswers, parse_invite_code,
 };
 pub use apply::{
     ApplyError, GeneratedPassword, NodeOpener, SetupOutcome, apply, apply_with_progress,
@@ -29,7 +29,7 @@ pub use apply::{
 };
 pub use check::{CheckOutcome, PreflightCheck, PreflightChecker};
 pub use directory::{DirectoryJoinError, probe_directory};
-pub use join::{ClusterJoiner, JoinOutcome, join, parse_invite_code};
+pub use join::{ClusterJoiner, JoinOutcome, join};
 pub use password::Password;
 pub use port::BindDiagnosis;
 pub use posthouse_backup::NodeState;

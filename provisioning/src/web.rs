@@ -3,6 +3,7 @@
 
 mod restore;
 mod restore_point;
+mod restorer;
 mod session;
 mod types;
 
@@ -23,8 +24,7 @@ use crate::{
     apply::source_spec_without_secret, apply_with_progress, join, parse_invite_code,
     probe_directory,
 };
-pub use restore::Restorer;
-pub use restore_point::RestoreProgress;
+pub use restorer::{RestoreProgress, Restorer};
 use session::{LoginResult, SetupSession};
 use types::{
     ChecksRequest, CodeRequest, DirectoryRequest, DoneResponse, InviteCodeResponse, JoinRequest,

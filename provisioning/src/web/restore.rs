@@ -10,40 +10,19 @@ use axum::{
     http::{HeaderMap, StatusCode},
     routing::{post, put},
 };
-use posthouse_backup::Repository;
-use posthouse_cluster::env::BoxFuture;
 use serde::{Deserialize, Serialize};
-use tokio::{
-    sync::{mpsc, watch},
-    task::JoinHandle,
-};
+use tokio::{sync::mpsc, task::JoinHandle};
 
-use super::{RestoreProgress, SetupApiError, SetupState, WebSetup, authorise};
+use super::{
+    SetupApiError, SetupState, WebSetup, authorise,
+    restorer::{require_restorer, restore_error},
+};
 use crate::Password;
 
 /// The maximum size of a chunk, in bytes.
 const MAX_CHUNK_SIZE: usize = 1 << 20;
 /// The number of chunks that can wait to be processed.
 const MAX_BUFFERED_CHUNKS: usize = 4;
-
-/// Restores a backup as the first node of a domain.
-pub trait Restorer: Send + Sync + 'static {
-    /// Restores from a stream of chunks, and returns the host name that the node has taken over.
-    /// After an error, the node is blank.
-    fn restore(
-        &self,
-        passphrase: Password,
-        chunks: mpsc::Receiver<Bytes>,
-    ) -> BoxFuture<Result<String, String>>;
-
-    /// Restores from a restore point, or from the newest one for `None`, and reports to `progress`.
-    fn restore_point(
-        &self,
-        repository: Repository,
-        point: Option<u64>,
-        progress: watch::Sender<RestoreProgress>,
-    ) -> BoxFuture<Result<String, String>>;
-}
 
 /// A backup upload in progress.
 pub(super) struct BackupUpload {
@@ -81,14 +60,6 @@ pub(super) fn routes() -> Router<Arc<WebSetup>> {
     Router::new()
         .route("/api/v1/setup/restore", post(start_upload))
         .route("/api/v1/setup/restore/file", upload)
-}
-
-pub(super) fn require_restorer(setup: &WebSetup) -> Result<Arc<dyn Restorer>, SetupApiError> {
-    setup.restorer.get().cloned().ok_or_else(|| {
-        let remedy = "use `posthouse backup restore` in a terminal";
-        let status = StatusCode::NOT_IMPLEMENTED;
-        SetupApiError::new(status, "closed", "this page cannot restore a backup", remedy)
-    })
 }
 
 /// Starts an upload and discards any earlier attempt.
@@ -170,11 +141,6 @@ fn unexpected_chunk() -> SetupApiError {
         "this is not the part that is expected",
         remedy,
     )
-}
-
-pub(super) fn restore_error(reason: &str) -> SetupApiError {
-    let remedy = "nothing was changed: the node is as it was";
-    SetupApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "restore", reason, remedy)
 }
 
 impl BackupUpload {

@@ -13,7 +13,10 @@ use posthouse_backup::{BackupError, Repository, RestorePointInfo};
 use posthouse_remote_storage::StorageLocation;
 use serde::{Deserialize, Serialize};
 
-use super::{SetupApiError, SetupState, WebSetup, authorise, restore::restore_error};
+use super::{
+    SetupApiError, SetupState, WebSetup, authorise,
+    restorer::{RestoreProgress, require_restorer, restore_error},
+};
 use crate::Password;
 
 /// How long a progress request waits for the restore to finish.
@@ -33,19 +36,6 @@ struct RestoreRequest {
 #[derive(Serialize)]
 struct RestorePointList {
     items: Vec<RestorePointInfo>,
-}
-
-/// The progress of a restore.
-#[derive(Clone, Default, Serialize)]
-pub struct RestoreProgress {
-    /// The number of message bytes restored so far.
-    pub bytes: u64,
-    /// The node's host name, once the restore is complete.
-    pub host: Option<String>,
-    /// The items that were missing or damaged on the backup target.
-    pub lost: Vec<String>,
-    #[serde(skip)]
-    error: Option<String>,
 }
 
 pub(super) fn routes() -> Router<Arc<WebSetup>> {
@@ -85,7 +75,7 @@ async fn start_restore(
     Json(request): Json<RestoreRequest>,
 ) -> Result<Json<RestoreProgress>, SetupApiError> {
     authorise(&setup, &headers)?;
-    let restorer = super::restore::require_restorer(&setup)?;
+    let restorer = require_restorer(&setup)?;
     let Ok(applying) = setup.applying.clone().try_lock_owned() else {
         return Err(SetupApiError::new(
             StatusCode::CONFLICT,
