@@ -4,10 +4,10 @@ use std::{future::pending, sync::Arc, time::Duration};
 
 use posthouse_cluster::{Backoff, Environment, env::Clock};
 use posthouse_directory::{Directory, DirectoryUpdate};
-use tokio::sync::broadcast::{Receiver, error::RecvError};
+use tokio::sync::broadcast::Receiver;
 use tokio_util::sync::CancellationToken;
 
-use crate::Leadership;
+use crate::{Leadership, wait_for_event};
 
 /// A periodic job.
 ///
@@ -112,11 +112,5 @@ struct Wakeup {
 
 async fn wait_for_update(wakeup: Option<&mut Wakeup>) {
     let Some(Wakeup { updates, is_relevant }) = wakeup else { return pending().await };
-    loop {
-        match updates.recv().await {
-            Ok(update) if !is_relevant(&update) => {}
-            Ok(_) | Err(RecvError::Lagged(_)) => return,
-            Err(RecvError::Closed) => return pending().await,
-        }
-    }
+    wait_for_event(updates, *is_relevant).await;
 }

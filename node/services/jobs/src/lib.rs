@@ -6,12 +6,16 @@
 //! The runs of a job never overlap on one node. They can overlap between nodes after a change of
 //! leader, because losing the leadership does not interrupt a run. Work that must not be repeated
 //! therefore needs its own guard in the directory.
+//!
+//! A loop that also waits for its own tasks cannot be a [`Job`], but shares [`wait_for_event`].
 #![forbid(unsafe_code)]
 
+mod event;
 mod job;
 mod leadership;
 #[cfg(test)]
 mod tests;
 
+pub use event::wait_for_event;
 pub use job::Job;
 pub use leadership::Leadership;

@@ -12,9 +12,9 @@ use posthouse_directory::{
     AccountId, Actor, Change, DirectoryUpdate, DocumentSpace, key as setting,
 };
 use posthouse_import::SourceError;
+use posthouse_jobs::wait_for_event;
 use posthouse_store::MailboxId;
 use tokio::{
-    sync::broadcast::error::RecvError,
     task::{AbortHandle, JoinSet},
     time::{Instant, sleep},
 };
@@ -77,6 +77,14 @@ const ACTOR_NAME: &str = "move from elsewhere";
 
 fn actor() -> Actor {
     Actor::System(ACTOR_NAME.into())
+}
+
+fn affects_schedule(update: &DirectoryUpdate) -> bool {
+    match update {
+        DirectoryUpdate::Document(DocumentSpace::Migration) => true,
+        DirectoryUpdate::Ephemeral(space) => *space == REQUEST_SPACE,
+        _ => false,
+    }
 }
 
 /// Returns a value that changes whenever anything on which a run depends is changed.
@@ -145,22 +153,9 @@ impl MigrationScheduler {
                     );
                 }
             }
-            let changed = async {
-                loop {
-                    match updates.recv().await {
-                        Ok(DirectoryUpdate::Document(DocumentSpace::Migration))
-                        | Err(RecvError::Lagged(_)) => {
-                            return;
-                        }
-                        Ok(DirectoryUpdate::Ephemeral(space)) if space == REQUEST_SPACE => return,
-                        Ok(_) => {}
-                        Err(RecvError::Closed) => std::future::pending().await,
-                    }
-                }
-            };
             tokio::select! {
                 () = sleep(self.time_unit * POLL_INTERVAL) => {}
-                () = changed => {}
+                () = wait_for_event(&mut updates, affects_schedule) => {}
                 Some(ended) = tasks.join_next_with_id() => {
                     let has_panicked = ended.as_ref().is_err_and(|error| error.is_panic());
                     let ended = ended.map_or_else(|error| error.id(), |(id, ())| id);

@@ -39,12 +39,10 @@ use posthouse_auth::Authenticator;
 use posthouse_cluster::{Environment, GroupId};
 use posthouse_directory::Directory;
 use posthouse_groupware::TimeZones;
+use posthouse_jobs::wait_for_event;
 use posthouse_net::{dns::Resolver, tls};
 use posthouse_store::{Event, Request, Response, SpoolEntry, SpoolId, Store, Stores};
-use tokio::sync::{
-    Notify, Semaphore, SemaphorePermit,
-    broadcast::{Receiver, error::RecvError},
-};
+use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
@@ -211,7 +209,7 @@ pub async fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) {
         let wakeup = async {
             tokio::time::sleep(backoff).await;
             tokio::select! {
-                () = spool_event(&mut events) => {}
+                () = wait_for_event(&mut events, is_spool_event) => {}
                 () = context.finished.notified() => {}
                 () = tokio::time::sleep(POLL_INTERVAL) => {}
             }
@@ -227,15 +225,9 @@ pub async fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) {
     context.abort.cancel();
 }
 
-/// Waits until the spool may have new entries.
-async fn spool_event(events: &mut Receiver<Event>) {
-    loop {
-        match events.recv().await {
-            Ok(Event::Spool | Event::Missed) | Err(RecvError::Lagged(_)) => return,
-            Ok(_) => {}
-            Err(RecvError::Closed) => std::future::pending().await,
-        }
-    }
+/// Returns whether the spool may have new entries.
+fn is_spool_event(event: &Event) -> bool {
+    matches!(event, Event::Spool | Event::Missed)
 }
 
 /// Spawns a task for each due entry that the concurrency limits allow.

@@ -5,11 +5,8 @@ use std::{collections::HashSet, time::Duration};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use posthouse_cluster::Backoff;
 use posthouse_directory::{Actor, DirectoryUpdate};
-use posthouse_jobs::Leadership;
-use tokio::sync::{
-    Mutex,
-    broadcast::{Receiver, error::RecvError},
-};
+use posthouse_jobs::{Leadership, wait_for_event};
+use tokio::sync::Mutex;
 use uuid::Uuid;
 
 use super::{
@@ -56,20 +53,13 @@ pub async fn run(restores: RestoreService, node: u64) {
         tokio::select! {
             Some(id) = working.next() => drop(busy.remove(&id)),
             () = clock.sleep(POLL_INTERVAL) => {}
-            () = wait_for_job_change(&mut updates) => {}
+            () = wait_for_event(&mut updates, is_job_change) => {}
         }
     }
 }
 
-async fn wait_for_job_change(updates: &mut Receiver<DirectoryUpdate>) {
-    loop {
-        match updates.recv().await {
-            Ok(DirectoryUpdate::Ephemeral(space)) if space == jobs::SPACE => return,
-            Err(RecvError::Lagged(_)) => return,
-            Ok(_) => {}
-            Err(RecvError::Closed) => std::future::pending().await,
-        }
-    }
+fn is_job_change(update: &DirectoryUpdate) -> bool {
+    matches!(update, DirectoryUpdate::Ephemeral(space) if *space == jobs::SPACE)
 }
 
 impl RestoreRunner {
