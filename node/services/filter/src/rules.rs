@@ -1,27 +1,26 @@
 //! Configured mail handling: allow and block lists, administrator mail rules, and user rules in
 //! Sieve.
 
+mod allow_block_lists;
 mod condition;
-#[cfg(test)]
-mod file_into;
-mod interpreter;
 mod mail_rules;
 mod policy;
 mod script_store;
-mod sender_lists;
 pub mod sending_lock;
-mod strings;
+mod sieve_interpreter;
+mod sieve_strings;
+#[cfg(test)]
+mod tests;
 mod user_rules;
 mod vacation;
 
 use posthouse_directory::{Directory, network_group_names};
 use uuid::Uuid;
 
-pub use condition::{Condition, MatchType, RuleInput};
-pub use interpreter::{
-    FileIntoTarget, MAX_SCRIPT_SIZE, SieveAction, SieveHost, SieveInput, SieveResult, SieveScript,
-    extensions,
+pub use allow_block_lists::{
+    ListMatch, SenderIdentity, SenderList, resolved_sender_list, sender_list, set_sender_list,
 };
+pub use condition::{Condition, MatchType, RuleInput};
 pub use mail_rules::{
     ActiveMailRules, Decision, MAX_RULES, MailRule, MailRuleResult, mail_rules, set_mail_rules,
 };
@@ -29,8 +28,9 @@ pub use policy::policy_violation;
 pub use script_store::{
     MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, has_rules, scripts,
 };
-pub use sender_lists::{
-    ListMatch, SenderIdentity, SenderList, resolved_sender_list, sender_list, set_sender_list,
+pub use sieve_interpreter::{
+    FileIntoTarget, MAX_SCRIPT_SIZE, SieveAction, SieveHost, SieveInput, SieveResult, SieveScript,
+    extensions,
 };
 pub use user_rules::{Action, OutOfOffice, UserRule, UserRules};
 

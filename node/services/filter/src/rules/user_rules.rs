@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use super::{
     Condition,
-    interpreter::{ENV_INTERNAL, SieveScript, quote_string},
+    sieve_interpreter::{ENV_INTERNAL, SieveScript, quote_string},
 };
 
 /// The first line of a script that the web UI generated.

@@ -334,15 +334,20 @@ fn any_quoted_text_reaches_the_interpreter_unchanged() {
         let random = *blake3::hash(&seed.to_le_bytes()).as_bytes();
         let picks = &random[1..=1 + usize::from(random[0] % 10)];
         let text: String = picks.iter().map(|pick| PIECES[usize::from(pick % 16)]).collect();
-        let script = format!("require \"reject\"; reject {};", interpreter::quote_string(&text));
-        assert!(strings::rewrite(&script).len() <= script.len() * strings::MAX_GROWTH);
+        let script =
+            format!("require \"reject\"; reject {};", sieve_interpreter::quote_string(&text));
+        assert!(sieve_strings::rewrite(&script).len() <= script.len() * sieve_strings::MAX_GROWTH);
         let actions = run(&script, MESSAGE, false).map(|result| result.actions);
         assert_eq!(actions, Ok(vec![SieveAction::Reject(text)]), "{script}");
     }
     let seed = b"require \"reject\"; /* a */ # b\r\nif header :is \"c\" \"${d}\\\\\" { reject text:\r\ne\r\n.\r\n; }";
     for script in crate::fuzz::mutated(seed, 1_000) {
         let script = String::from_utf8_lossy(&script);
-        assert_eq!(strings::rewrite(&script).lines().count(), script.lines().count(), "{script}");
+        assert_eq!(
+            sieve_strings::rewrite(&script).lines().count(),
+            script.lines().count(),
+            "{script}"
+        );
     }
 }
 

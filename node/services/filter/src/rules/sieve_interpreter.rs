@@ -9,7 +9,7 @@ use sieve::{
     compiler::grammar::Capability,
 };
 
-use super::{UserRules, strings, vacation};
+use super::{UserRules, sieve_strings, vacation};
 
 /// Maximum size of a script, in bytes.
 pub const MAX_SCRIPT_SIZE: usize = 64 << 10;
@@ -88,10 +88,10 @@ impl SieveScript {
             return Err(format!("a script has at most {MAX_SCRIPT_SIZE} bytes"));
         }
         let generated = UserRules::from_script(text).and_then(|rules| rules.generate().ok());
-        let text = strings::rewrite(generated.as_deref().unwrap_or(text));
+        let text = sieve_strings::rewrite(generated.as_deref().unwrap_or(text));
         let compiler = Compiler::new()
-            .with_max_script_size(MAX_GENERATED_SIZE * strings::MAX_GROWTH)
-            .with_max_string_size(MAX_SCRIPT_SIZE * strings::MAX_GROWTH)
+            .with_max_script_size(MAX_GENERATED_SIZE * sieve_strings::MAX_GROWTH)
+            .with_max_string_size(MAX_SCRIPT_SIZE * sieve_strings::MAX_GROWTH)
             .with_max_includes(MAX_INCLUDES);
         let compiled = compiler.compile(text.as_bytes()).map_err(|error| {
             format!("line {}, character {}: {error}", error.line_num(), error.line_pos())
