@@ -1,7 +1,9 @@
 //! Parses reports from other servers: DMARC aggregate reports (RFC 9990) and SMTP TLS reports
 //! (RFC 8460).
 
-use mail_auth::report::{DmarcResult, Report, tlsrpt::TlsReport};
+mod dmarc_aggregate;
+mod tls_rpt;
+
 use serde::{Deserialize, Serialize};
 
 /// Maximum size of a decompressed report, in bytes.
@@ -54,51 +56,7 @@ pub struct ReceivedReport {
 
 /// Parses the report that a message carries. Returns `None` if it has none.
 pub fn parse(message: &[u8]) -> Option<ReceivedReport> {
-    parse_dmarc(message).or_else(|| parse_tls(message))
-}
-
-fn parse_dmarc(message: &[u8]) -> Option<ReceivedReport> {
-    let report = Report::parse_rfc5322(message, MAX_SIZE).ok()?;
-    let rows = report.records().iter().take(MAX_ROWS).map(|record| {
-        let result = &record.row.policy_evaluated;
-        let is_pass = [result.dkim, result.spf].contains(&DmarcResult::Pass);
-        let count = u64::from(record.row.count);
-        ReportRow {
-            about: ReportKind::Senders,
-            domain: report.domain().to_lowercase(),
-            source: record.row.source_ip.map(|address| address.to_string()).unwrap_or_default(),
-            passed: if is_pass { count } else { 0 },
-            failed: if is_pass { 0 } else { count },
-        }
-    });
-    let (reporter, id) = (report.org_name().to_owned(), report.report_id().to_owned());
-    Some(ReceivedReport { reporter, id, until: report.date_range_end(), rows: rows.collect() })
-}
-
-fn parse_tls(message: &[u8]) -> Option<ReceivedReport> {
-    let report = TlsReport::parse_rfc5322(message, MAX_SIZE).ok()?;
-    let mut rows = Vec::new();
-    for policy in &report.policies {
-        let domain = policy.policy.policy_domain.to_lowercase();
-        let row = |source: String, passed, failed| ReportRow {
-            about: ReportKind::Encryption,
-            domain: domain.clone(),
-            source,
-            passed,
-            failed,
-        };
-        rows.push(row(String::new(), u64::from(policy.summary.total_success), 0));
-        for failure in &policy.failure_details {
-            let kind = format!("{:?}", failure.result_type);
-            let host = failure.receiving_mx_hostname.clone().unwrap_or_default();
-            let source = format!("{kind} {host}").trim().to_owned();
-            rows.push(row(source, 0, u64::from(failure.failed_session_count)));
-        }
-    }
-    rows.truncate(MAX_ROWS);
-    let until = u64::try_from(report.date_range.end_datetime.to_timestamp()).unwrap_or(0);
-    let reporter = report.organization_name.clone().unwrap_or_default();
-    Some(ReceivedReport { reporter, id: report.report_id.clone(), until, rows })
+    dmarc_aggregate::parse(message).or_else(|| tls_rpt::parse(message))
 }
 
 #[cfg(test)]

@@ -34,6 +34,9 @@ pub use sieve_interpreter::{
 };
 pub use user_rules::{Action, OutOfOffice, UserRule, UserRules};
 
+/// The environment item (RFC 5183) that is "yes" or "no" according to [`SieveInput::is_internal`].
+const ENV_INTERNAL: &str = "vnd.posthouse.internal";
+
 /// Describes the rules and sender lists that refer to a network group. The group cannot be deleted
 /// while there are any. Per-user lists and unreadable documents are not counted.
 pub fn network_group_references(directory: &Directory, name: &str) -> Vec<String> {

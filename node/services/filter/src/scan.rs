@@ -5,7 +5,7 @@
 //! scanned.
 
 mod address;
-mod clamd;
+mod clamav;
 mod icap;
 mod milter;
 mod spam_filter;
@@ -86,7 +86,7 @@ pub(crate) async fn query_scanner(
     request: &ScanRequest<'_>,
 ) -> Result<ScanResult, String> {
     match scanner.protocol {
-        ScannerProtocol::Clamd => clamd::scan(stream, request.message).await,
+        ScannerProtocol::Clamd => clamav::scan(stream, request.message).await,
         ScannerProtocol::Icap => icap::scan(scanner, stream, request.message).await,
         ScannerProtocol::Milter => milter::scan(stream, request).await,
         ScannerProtocol::Rspamd | ScannerProtocol::Spamd => {

@@ -4,24 +4,24 @@
 //! in most releases. A DNS server that does not respond causes a temporary error, never a failure,
 //! and no check runs past the caller's deadline.
 
+mod dkim;
+mod dmarc;
 mod spf;
 
 use std::net::IpAddr;
 
 use hickory_resolver::TokioResolver;
-use mail_auth::{
-    AuthenticatedMessage, DkimOutput, DkimResult, DmarcResult, Error, MessageAuthenticator,
-    SpfOutput, SpfResult,
-    dkim::{Canonicalization, DkimError},
-    dmarc::{Policy as PublishedPolicy, verify::DmarcParameters},
-};
+use mail_auth::MessageAuthenticator;
 use posthouse_mime::is_same_organisation;
 use tokio::time::{Instant, timeout_at};
 
-pub use self::spf::Record as SpfRecord;
-
-/// Maximum number of DKIM signatures that are verified in one message.
-const MAX_SIGNATURES: usize = 10;
+pub(crate) use self::dkim::trim_trailing_blank_lines;
+use self::dkim::{parse_message, unverified_signature, verify_signatures};
+pub use self::{
+    dkim::DkimCheck,
+    dmarc::{DmarcCheck, DmarcPolicy},
+    spf::Record as SpfRecord,
+};
 
 /// The result of an authentication check (RFC 8601 §2.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,39 +79,6 @@ pub struct SpfCheck {
     pub domain: String,
     /// Whether `domain` is the HELO name.
     pub is_helo_identity: bool,
-}
-
-/// The verification result of one DKIM signature.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DkimCheck {
-    /// The result. A broken signature is treated like no signature (RFC 6376 §6.1).
-    pub outcome: AuthResult,
-    /// The signing domain (`d=`).
-    pub domain: String,
-    /// The key selector (`s=`).
-    pub selector: String,
-}
-
-/// The handling that the `From` domain requests for mail that fails DMARC.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum DmarcPolicy {
-    /// No special handling.
-    #[default]
-    None,
-    /// Treat the message as suspicious.
-    Quarantine,
-    /// Reject the message.
-    Reject,
-}
-
-/// The DMARC result, which states whether the message comes from the domain in `From`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DmarcCheck {
-    pub outcome: AuthResult,
-    /// The domain in `From`, or empty if there is none.
-    pub domain: String,
-    /// The policy that the domain publishes.
-    pub policy: DmarcPolicy,
 }
 
 /// All sender authentication results for a message.
@@ -205,124 +172,9 @@ pub async fn authenticate(
         domain: domain.to_owned(),
         is_helo_identity,
     };
-    let spf_output = SpfOutput::new(spf.domain.clone()).with_result(match spf.outcome {
-        AuthResult::Pass => SpfResult::Pass,
-        AuthResult::TempError => SpfResult::TempError,
-        _ => SpfResult::None,
-    });
-    let parameters = DmarcParameters {
-        message: &whole,
-        dkim_output: &signatures,
-        dkim2_output: None,
-        rfc5321_mail_from_domain: domain,
-        spf_output: &spf_output,
-    };
-    let dmarc = timeout_at(deadline, authenticator.verify_dmarc(parameters)).await;
-    let dmarc = match dmarc {
-        Ok(output) => DmarcCheck {
-            outcome: match from_dmarc_result(&output.result()) {
-                AuthResult::Fail if timed_out => AuthResult::TempError,
-                outcome => outcome,
-            },
-            domain: output.domain().to_owned(),
-            policy: match output.policy() {
-                PublishedPolicy::Reject => DmarcPolicy::Reject,
-                PublishedPolicy::Quarantine => DmarcPolicy::Quarantine,
-                PublishedPolicy::None | PublishedPolicy::Unspecified => DmarcPolicy::None,
-            },
-        },
-        Err(_) => {
-            let domain = whole.from.first().and_then(|from| from.rsplit_once('@'));
-            let domain = domain.map(|(_, domain)| domain.to_owned()).unwrap_or_default();
-            DmarcCheck { outcome: AuthResult::TempError, domain, policy: DmarcPolicy::None }
-        }
-    };
-    let signatures = signatures.iter().filter_map(|output| {
-        let signature = output.signature()?;
-        Some(DkimCheck {
-            outcome: from_dkim_result(output.result()),
-            domain: signature.d.clone(),
-            selector: signature.s.clone(),
-        })
-    });
+    let dmarc = dmarc::check(&authenticator, &whole, &spf, &signatures, timed_out, deadline).await;
+    let signatures = signatures.iter().filter_map(DkimCheck::from_output);
     SenderAuth { spf, signatures: signatures.chain(unverified).collect(), dmarc }
-}
-
-/// Returns a temporary error for the first signature of a message whose key lookups timed out.
-fn unverified_signature(message: &AuthenticatedMessage<'_>) -> Option<DkimCheck> {
-    let first = &message.dkim_headers.first()?.header;
-    let (domain, selector) = (first.d.clone(), first.s.clone());
-    Some(DkimCheck { outcome: AuthResult::TempError, domain, selector })
-}
-
-fn parse_message(message: &[u8]) -> AuthenticatedMessage<'_> {
-    let mut parsed = AuthenticatedMessage::parse(message).unwrap_or_default();
-    parsed.dkim_headers.truncate(MAX_SIGNATURES);
-    parsed
-}
-
-/// Verifies the DKIM signatures. Those that fail only on the body hash are verified again without
-/// the trailing blank lines.
-async fn verify_signatures<'x>(
-    authenticator: &MessageAuthenticator,
-    whole: &'x AuthenticatedMessage<'x>,
-    shorter: Option<&'x AuthenticatedMessage<'x>>,
-) -> Vec<DkimOutput<'x>> {
-    let mut found = authenticator.verify_dkim(whole).await;
-    let is_body_hash_failure = |output: &DkimOutput<'_>| {
-        let relaxed =
-            |signature: &mail_auth::dkim::Signature| signature.cb == Canonicalization::Relaxed;
-        let failed = Error::Dkim(DkimError::FailedBodyHashMatch);
-        matches!(output.result(), DkimResult::Neutral(error) if *error == failed)
-            && output.signature().is_some_and(relaxed)
-    };
-    let Some(shorter) = shorter.filter(|_| found.iter().any(is_body_hash_failure)) else {
-        return found;
-    };
-    let again = authenticator.verify_dkim(shorter).await;
-    for output in found.iter_mut().filter(|output| is_body_hash_failure(output)) {
-        let same = |other: &&DkimOutput<'x>| {
-            *other.result() == DkimResult::Pass && other.signature() == output.signature()
-        };
-        if let Some(passed) = again.iter().find(same) {
-            *output = passed.clone();
-        }
-    }
-    found
-}
-
-/// Removes trailing lines that contain only whitespace.
-pub(crate) fn trim_trailing_blank_lines(message: &[u8]) -> &[u8] {
-    let mut end = message.len();
-    while let Some(line) = message.get(..end).and_then(|rest| rest.strip_suffix(b"\n")) {
-        let start = line.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
-        if start == 0 || !line.get(start..).unwrap_or_default().trim_ascii().is_empty() {
-            break;
-        }
-        end = start;
-    }
-    message.get(..end).unwrap_or(message)
-}
-
-fn from_dkim_result(result: &DkimResult) -> AuthResult {
-    match result {
-        DkimResult::Pass => AuthResult::Pass,
-        DkimResult::Fail(_) => AuthResult::Fail,
-        DkimResult::Neutral(_) => AuthResult::Neutral,
-        DkimResult::None => AuthResult::None,
-        DkimResult::TempError(_) => AuthResult::TempError,
-        DkimResult::PermError(_) => AuthResult::PermError,
-    }
-}
-
-fn from_dmarc_result(result: &DmarcResult) -> AuthResult {
-    match result {
-        DmarcResult::Pass => AuthResult::Pass,
-        DmarcResult::Fail(_) => AuthResult::Fail,
-        DmarcResult::None => AuthResult::None,
-        DmarcResult::TempError(_) => AuthResult::TempError,
-        DmarcResult::PermError(_) => AuthResult::PermError,
-    }
 }
 
 #[cfg(test)]

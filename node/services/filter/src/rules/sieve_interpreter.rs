@@ -9,7 +9,7 @@ use sieve::{
     compiler::grammar::Capability,
 };
 
-use super::{UserRules, sieve_strings, vacation};
+use super::{ENV_INTERNAL, UserRules, sieve_strings, vacation};
 
 /// Maximum size of a script, in bytes.
 pub const MAX_SCRIPT_SIZE: usize = 64 << 10;
@@ -27,8 +27,6 @@ const MAX_FORWARDS: usize = 5;
 const MAX_EVENTS: usize = 200;
 /// Maximum number of scripts that one script may include.
 const MAX_INCLUDES: usize = 10;
-/// The environment item (RFC 5183) that is "yes" or "no" according to [`SieveInput::is_internal`].
-pub(super) const ENV_INTERNAL: &str = "vnd.posthouse.internal";
 
 /// The extensions that scripts may not use. Those that rewrite a message would break its signatures
 /// and let users forge our header fields. The others need features that this server does not
@@ -110,6 +108,14 @@ impl SieveScript {
         };
         script.run(&empty, &EmptyHost)?;
         Ok(script)
+    }
+}
+
+impl UserRules {
+    /// Generates the Sieve script and checks that it compiles. The error describes what is invalid.
+    pub fn to_script(&self) -> Result<String, String> {
+        let text = self.generate()?;
+        SieveScript::compile(&text).map(|_| text)
     }
 }
 
@@ -235,63 +241,12 @@ impl SieveScript {
         let mut input = Input::script(sieve::Script::Personal(String::new()), self.0.clone());
         let mut events = 0;
         while let Some(event) = context.run(input) {
-            input = true.into();
             events += 1;
             if events > MAX_EVENTS {
                 return Err("the script does not come to an end".to_owned());
             }
-            match event.map_err(|error| describe_error(&error))? {
-                Event::Keep { flags, .. } => result.actions.push(SieveAction::Keep { flags }),
-                Event::FileInto { message_id, .. } if message_id > 0 => {}
-                Event::FileInto { folder, flags, special_use, create, .. } => {
-                    let folder = FileIntoTarget { name: folder, special_use, create };
-                    result.actions.push(SieveAction::FileInto { folder, flags });
-                }
-                Event::Reject { reason, .. } => result.actions.push(SieveAction::Reject(reason)),
-                Event::CreatedMessage { message, .. } => reply = Some(message),
-                Event::SendMessage { recipient: Recipient::Address(to), message_id, .. } => {
-                    match reply.take().filter(|_| message_id > 0) {
-                        Some(message) => {
-                            let message = vacation::sanitize_reply(&message);
-                            result.actions.extend(
-                                message.map(|message| SieveAction::Vacation { to, message }),
-                            );
-                        }
-                        None => result.actions.push(SieveAction::Redirect(to)),
-                    }
-                }
-                Event::DuplicateId { id, expiry, .. } => {
-                    let done = host.is_duplicate(&id);
-                    if !done {
-                        result.duplicate_ids.push((id, expiry));
-                    }
-                    input = done.into();
-                }
-                Event::MailboxExists { mailboxes, special_use } => {
-                    let all_exist = mailboxes.iter().all(|mailbox| match mailbox {
-                        Mailbox::Name(name) => host.has_folder(name),
-                        Mailbox::Id(_) => false,
-                    });
-                    input =
-                        (all_exist && special_use.iter().all(|one| host.has_folder(one))).into();
-                }
-                Event::IncludeScript { name, optional } => {
-                    let (text, global) = match &name {
-                        sieve::Script::Personal(text) => (text, false),
-                        sieve::Script::Global(text) => (text, true),
-                    };
-                    input = match host.script(text, global) {
-                        Some(script) => Input::script(name, script.0),
-                        None if optional => false.into(),
-                        None => return Err(format!("there is no script {text:?} to include")),
-                    };
-                }
-                Event::SendMessage { .. } | Event::ListContains { .. } => input = false.into(),
-                Event::Discard
-                | Event::SetEnvelope { .. }
-                | Event::Function { .. }
-                | Event::Notify { .. } => {}
-            }
+            let event = event.map_err(|error| describe_error(&error))?;
+            input = handle_event(event, host, &mut result, &mut reply)?;
         }
         if !vacation::should_reply(mail.message, mail.sender) {
             result.actions.retain(|action| !matches!(action, SieveAction::Vacation { .. }));
@@ -304,6 +259,68 @@ impl SieveScript {
     }
 }
 
+/// Records the action that an event requests, or answers its query. Returns the interpreter's next
+/// input. `reply` holds a generated message until the event that sends it.
+fn handle_event(
+    event: Event,
+    host: &dyn SieveHost,
+    result: &mut SieveResult,
+    reply: &mut Option<Vec<u8>>,
+) -> Result<Input, String> {
+    match event {
+        Event::Keep { flags, .. } => result.actions.push(SieveAction::Keep { flags }),
+        Event::FileInto { message_id, .. } if message_id > 0 => {}
+        Event::FileInto { folder, flags, special_use, create, .. } => {
+            let folder = FileIntoTarget { name: folder, special_use, create };
+            result.actions.push(SieveAction::FileInto { folder, flags });
+        }
+        Event::Reject { reason, .. } => result.actions.push(SieveAction::Reject(reason)),
+        Event::CreatedMessage { message, .. } => *reply = Some(message),
+        Event::SendMessage { recipient: Recipient::Address(to), message_id, .. } => {
+            match reply.take().filter(|_| message_id > 0) {
+                Some(message) => {
+                    let message = vacation::sanitize_reply(&message);
+                    result
+                        .actions
+                        .extend(message.map(|message| SieveAction::Vacation { to, message }));
+                }
+                None => result.actions.push(SieveAction::Redirect(to)),
+            }
+        }
+        Event::DuplicateId { id, expiry, .. } => {
+            let done = host.is_duplicate(&id);
+            if !done {
+                result.duplicate_ids.push((id, expiry));
+            }
+            return Ok(done.into());
+        }
+        Event::MailboxExists { mailboxes, special_use } => {
+            let all_exist = mailboxes.iter().all(|mailbox| match mailbox {
+                Mailbox::Name(name) => host.has_folder(name),
+                Mailbox::Id(_) => false,
+            });
+            return Ok((all_exist && special_use.iter().all(|one| host.has_folder(one))).into());
+        }
+        Event::IncludeScript { name, optional } => {
+            let (text, global) = match &name {
+                sieve::Script::Personal(text) => (text, false),
+                sieve::Script::Global(text) => (text, true),
+            };
+            return match host.script(text, global) {
+                Some(script) => Ok(Input::script(name, script.0)),
+                None if optional => Ok(false.into()),
+                None => Err(format!("there is no script {text:?} to include")),
+            };
+        }
+        Event::SendMessage { .. } | Event::ListContains { .. } => return Ok(false.into()),
+        Event::Discard
+        | Event::SetEnvelope { .. }
+        | Event::Function { .. }
+        | Event::Notify { .. } => {}
+    }
+    Ok(true.into())
+}
+
 fn describe_error(error: &sieve::runtime::RuntimeError) -> String {
     use sieve::runtime::RuntimeError;
     match error {
@@ -313,19 +330,5 @@ fn describe_error(error: &sieve::runtime::RuntimeError) -> String {
         RuntimeError::CapabilityNotAllowed(one) => format!("{one} is not allowed here"),
         RuntimeError::CapabilityNotSupported(one) => format!("{one} is not known here"),
         RuntimeError::CPULimitReached => "it takes too many steps".to_owned(),
-    }
-}
-
-/// Formats text as a Sieve quoted string.
-pub(super) fn quote_string(text: &str) -> String {
-    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
-}
-
-/// Formats texts as a Sieve string list.
-pub(super) fn quote_string_list<'a>(texts: impl Iterator<Item = &'a str>) -> String {
-    let all: Vec<String> = texts.map(quote_string).collect();
-    match all.as_slice() {
-        [one] => one.clone(),
-        all => format!("[{}]", all.join(", ")),
     }
 }

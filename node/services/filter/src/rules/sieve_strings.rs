@@ -1,4 +1,5 @@
-//! Rewrites the strings of a Sieve script so that the interpreter reads them as the RFCs specify.
+//! Quotes Sieve strings, and rewrites those of a script so that the interpreter reads them as the
+//! RFCs specify.
 //!
 //! The `sieve-rs` crate deviates in two ways. It expands `${…}` whether or not the script requires
 //! "variables" (RFC 5229 §3) or "encoded-character" (RFC 5228 §2.4.2.4). It also lets the second
@@ -115,4 +116,18 @@ fn quote(value: &str) -> String {
         }
     }
     out + "\""
+}
+
+/// Formats text as a Sieve quoted string.
+pub(super) fn quote_string(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+/// Formats texts as a Sieve string list.
+pub(super) fn quote_string_list<'a>(texts: impl Iterator<Item = &'a str>) -> String {
+    let all: Vec<String> = texts.map(quote_string).collect();
+    match all.as_slice() {
+        [one] => one.clone(),
+        all => format!("[{}]", all.join(", ")),
+    }
 }

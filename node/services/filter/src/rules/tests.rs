@@ -334,8 +334,7 @@ fn any_quoted_text_reaches_the_interpreter_unchanged() {
         let random = *blake3::hash(&seed.to_le_bytes()).as_bytes();
         let picks = &random[1..=1 + usize::from(random[0] % 10)];
         let text: String = picks.iter().map(|pick| PIECES[usize::from(pick % 16)]).collect();
-        let script =
-            format!("require \"reject\"; reject {};", sieve_interpreter::quote_string(&text));
+        let script = format!("require \"reject\"; reject {};", sieve_strings::quote_string(&text));
         assert!(sieve_strings::rewrite(&script).len() <= script.len() * sieve_strings::MAX_GROWTH);
         let actions = run(&script, MESSAGE, false).map(|result| result.actions);
         assert_eq!(actions, Ok(vec![SieveAction::Reject(text)]), "{script}");

@@ -6,10 +6,7 @@ use std::fmt::Write;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{
-    Condition,
-    sieve_interpreter::{ENV_INTERNAL, SieveScript, quote_string},
-};
+use super::{Condition, ENV_INTERNAL, sieve_strings::quote_string};
 
 /// The first line of a script that the web UI generated.
 const GENERATED_MARKER: &str =
@@ -90,12 +87,6 @@ pub struct UserRules {
 impl UserRules {
     /// Maximum number of rules.
     pub const MAX: usize = 200;
-
-    /// Generates the Sieve script and checks that it compiles. The error describes what is invalid.
-    pub fn to_script(&self) -> Result<String, String> {
-        let text = self.generate()?;
-        SieveScript::compile(&text).map(|_| text)
-    }
 
     /// Generates the script without compiling it.
     pub(super) fn generate(&self) -> Result<String, String> {

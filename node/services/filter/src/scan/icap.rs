@@ -41,7 +41,7 @@ async fn read_response(
     stream: &mut BufReader<Box<dyn ScannerStream>>,
     sent: &[u8],
 ) -> Result<ScanResult, String> {
-    let (status, fields) = read_header(stream).await?;
+    let ResponseHeader { status, fields } = read_header(stream).await?;
     let field = |names: &[&str]| {
         let named = |(name, _): &&(String, String)| names.contains(&name.as_str());
         fields.iter().find(named).map(|(_, value)| value.clone())
@@ -63,7 +63,7 @@ async fn read_response(
     if parts.contains("req-hdr") {
         read_header(stream).await?;
     }
-    let (status, _) = read_header(stream).await?;
+    let status = read_header(stream).await?.status;
     let same = status == 200 && body_matches(stream, sent).await?;
     Ok(if same {
         ScanResult::Clean
@@ -72,10 +72,16 @@ async fn read_response(
     })
 }
 
-/// Reads the status code and the header fields, with field names in lower case.
+/// The header of an ICAP response or of the HTTP message that it encapsulates.
+struct ResponseHeader {
+    status: u16,
+    /// The names, in lower case, and the values of the fields.
+    fields: Vec<(String, String)>,
+}
+
 async fn read_header(
     stream: &mut BufReader<Box<dyn ScannerStream>>,
-) -> Result<(u16, Vec<(String, String)>), String> {
+) -> Result<ResponseHeader, String> {
     let mut left = stream.take(MAX_HEADER_SIZE);
     let (mut status, mut fields) = (None, Vec::new());
     loop {
@@ -89,7 +95,7 @@ async fn read_header(
                 // The header of an encapsulated request has no status code.
                 status = Some(code.unwrap_or(0));
             }
-            (_, Some(status)) if line.is_empty() => return Ok((status, fields)),
+            (_, Some(status)) if line.is_empty() => return Ok(ResponseHeader { status, fields }),
             _ => {
                 if let Some((name, value)) = line.split_once(':') {
                     fields.push((name.trim().to_ascii_lowercase(), value.trim().to_owned()));

@@ -18,7 +18,7 @@ use mail_auth::{
 };
 use tokio::net::UdpSocket;
 
-use super::*;
+use super::{dkim::MAX_SIGNATURES, *};
 
 /// Returns the directory that contains the reference implementations and test suites.
 pub(super) fn mail_checks() -> PathBuf {

@@ -1,4 +1,4 @@
-//! The `INSTREAM` command of clamd, which takes length-prefixed chunks followed by a length of
+//! The `INSTREAM` command of ClamAV, which takes length-prefixed chunks followed by a length of
 //! zero.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

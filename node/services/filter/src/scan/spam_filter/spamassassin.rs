@@ -1,0 +1,39 @@
+//! The `SYMBOLS` request of spamd, the SpamAssassin daemon.
+
+use super::{ExternalScore, exchange};
+use crate::scan::{ScanRequest, ScannerStream};
+
+pub(super) async fn query(
+    stream: Box<dyn ScannerStream>,
+    request: &ScanRequest<'_>,
+) -> Result<ExternalScore, String> {
+    let head = format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}\r\n\r\n", request.message.len());
+    let response = exchange(stream, &head, request.message).await?;
+    parse_spamd_response(&response)
+        .ok_or_else(|| response.lines().next().unwrap_or("it says nothing").to_owned())
+}
+
+/// Parses `Spam: True ; 7.5 / 5.0`, and the rule names that follow the blank line.
+fn parse_spamd_response(response: &str) -> Option<ExternalScore> {
+    let (head, body) = response.split_once("\r\n\r\n")?;
+    head.lines().next()?.contains(" 0 ").then_some(())?;
+    let (_, scores) = head.lines().find_map(|line| line.strip_prefix("Spam: "))?.split_once(';')?;
+    let (points, threshold) = scores.split_once('/')?;
+    let names = body.trim().split(',').map(str::trim).filter(|name| !name.is_empty());
+    let rules = names.map(|name| (name.to_owned(), 1.0)).collect();
+    Some(ExternalScore::scaled(points.trim().parse().ok()?, threshold.trim().parse().ok()?, rules))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spamd_score_is_scaled_by_its_threshold() {
+        let response = "SPAMD/1.1 0 EX_OK\r\nContent-length: 9\r\nSpam: True ; 7.5 / 5.0\r\n\r\nBAYES_99,GTUBE\r\n";
+        let score = parse_spamd_response(response).unwrap();
+        assert_eq!((score.points, score.rules.len()), (90, 2));
+        assert_eq!(parse_spamd_response("SPAMD/1.1 76 Bad header line\r\n\r\n"), None);
+        assert_eq!(parse_spamd_response(""), None);
+    }
+}

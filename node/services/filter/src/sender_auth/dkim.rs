@@ -1,0 +1,100 @@
+//! Verifies the DKIM signatures of a message (RFC 6376).
+
+use mail_auth::{
+    AuthenticatedMessage, DkimOutput, DkimResult, Error, MessageAuthenticator,
+    dkim::{Canonicalization, DkimError},
+};
+
+use super::AuthResult;
+
+/// Maximum number of DKIM signatures that are verified in one message.
+pub(super) const MAX_SIGNATURES: usize = 10;
+
+/// The verification result of one DKIM signature.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DkimCheck {
+    /// The result. A broken signature is treated like no signature (RFC 6376 §6.1).
+    pub outcome: AuthResult,
+    /// The signing domain (`d=`).
+    pub domain: String,
+    /// The key selector (`s=`).
+    pub selector: String,
+}
+
+impl DkimCheck {
+    pub(super) fn from_output(output: &DkimOutput<'_>) -> Option<Self> {
+        let signature = output.signature()?;
+        Some(Self {
+            outcome: from_dkim_result(output.result()),
+            domain: signature.d.clone(),
+            selector: signature.s.clone(),
+        })
+    }
+}
+
+/// Returns a temporary error for the first signature of a message whose key lookups timed out.
+pub(super) fn unverified_signature(message: &AuthenticatedMessage<'_>) -> Option<DkimCheck> {
+    let first = &message.dkim_headers.first()?.header;
+    let (domain, selector) = (first.d.clone(), first.s.clone());
+    Some(DkimCheck { outcome: AuthResult::TempError, domain, selector })
+}
+
+pub(super) fn parse_message(message: &[u8]) -> AuthenticatedMessage<'_> {
+    let mut parsed = AuthenticatedMessage::parse(message).unwrap_or_default();
+    parsed.dkim_headers.truncate(MAX_SIGNATURES);
+    parsed
+}
+
+/// Verifies the DKIM signatures. Those that fail only on the body hash are verified again without
+/// the trailing blank lines.
+pub(super) async fn verify_signatures<'x>(
+    authenticator: &MessageAuthenticator,
+    whole: &'x AuthenticatedMessage<'x>,
+    shorter: Option<&'x AuthenticatedMessage<'x>>,
+) -> Vec<DkimOutput<'x>> {
+    let mut found = authenticator.verify_dkim(whole).await;
+    let is_body_hash_failure = |output: &DkimOutput<'_>| {
+        let relaxed =
+            |signature: &mail_auth::dkim::Signature| signature.cb == Canonicalization::Relaxed;
+        let failed = Error::Dkim(DkimError::FailedBodyHashMatch);
+        matches!(output.result(), DkimResult::Neutral(error) if *error == failed)
+            && output.signature().is_some_and(relaxed)
+    };
+    let Some(shorter) = shorter.filter(|_| found.iter().any(is_body_hash_failure)) else {
+        return found;
+    };
+    let again = authenticator.verify_dkim(shorter).await;
+    for output in found.iter_mut().filter(|output| is_body_hash_failure(output)) {
+        let same = |other: &&DkimOutput<'x>| {
+            *other.result() == DkimResult::Pass && other.signature() == output.signature()
+        };
+        if let Some(passed) = again.iter().find(same) {
+            *output = passed.clone();
+        }
+    }
+    found
+}
+
+/// Removes trailing lines that contain only whitespace.
+pub(crate) fn trim_trailing_blank_lines(message: &[u8]) -> &[u8] {
+    let mut end = message.len();
+    while let Some(line) = message.get(..end).and_then(|rest| rest.strip_suffix(b"\n")) {
+        let start = line.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+        if start == 0 || !line.get(start..).unwrap_or_default().trim_ascii().is_empty() {
+            break;
+        }
+        end = start;
+    }
+    message.get(..end).unwrap_or(message)
+}
+
+fn from_dkim_result(result: &DkimResult) -> AuthResult {
+    match result {
+        DkimResult::Pass => AuthResult::Pass,
+        DkimResult::Fail(_) => AuthResult::Fail,
+        DkimResult::Neutral(_) => AuthResult::Neutral,
+        DkimResult::None => AuthResult::None,
+        DkimResult::TempError(_) => AuthResult::TempError,
+        DkimResult::PermError(_) => AuthResult::PermError,
+    }
+}

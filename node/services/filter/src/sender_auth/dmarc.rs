@@ -1,0 +1,84 @@
+//! Evaluates DMARC (RFC 9989) from the results of SPF and DKIM.
+
+use mail_auth::{
+    AuthenticatedMessage, DkimOutput, DmarcResult, MessageAuthenticator, SpfOutput, SpfResult,
+    dmarc::{Policy as PublishedPolicy, verify::DmarcParameters},
+};
+use tokio::time::{Instant, timeout_at};
+
+use super::{AuthResult, SpfCheck};
+
+/// The handling that the `From` domain requests for mail that fails DMARC.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DmarcPolicy {
+    /// No special handling.
+    #[default]
+    None,
+    /// Treat the message as suspicious.
+    Quarantine,
+    /// Reject the message.
+    Reject,
+}
+
+/// The DMARC result, which states whether the message comes from the domain in `From`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DmarcCheck {
+    pub outcome: AuthResult,
+    /// The domain in `From`, or empty if there is none.
+    pub domain: String,
+    /// The policy that the domain publishes.
+    pub policy: DmarcPolicy,
+}
+
+/// Looks up the policy of the `From` domain and checks identifier alignment. If SPF or DKIM has
+/// `timed_out`, a failure counts as a temporary error.
+pub(super) async fn check<'x>(
+    authenticator: &MessageAuthenticator,
+    message: &'x AuthenticatedMessage<'x>,
+    spf: &SpfCheck,
+    signatures: &'x [DkimOutput<'x>],
+    timed_out: bool,
+    deadline: Instant,
+) -> DmarcCheck {
+    let spf_output = SpfOutput::new(spf.domain.clone()).with_result(match spf.outcome {
+        AuthResult::Pass => SpfResult::Pass,
+        AuthResult::TempError => SpfResult::TempError,
+        _ => SpfResult::None,
+    });
+    let parameters = DmarcParameters {
+        message,
+        dkim_output: signatures,
+        dkim2_output: None,
+        rfc5321_mail_from_domain: &spf.domain,
+        spf_output: &spf_output,
+    };
+    match timeout_at(deadline, authenticator.verify_dmarc(parameters)).await {
+        Ok(output) => DmarcCheck {
+            outcome: match from_dmarc_result(&output.result()) {
+                AuthResult::Fail if timed_out => AuthResult::TempError,
+                outcome => outcome,
+            },
+            domain: output.domain().to_owned(),
+            policy: match output.policy() {
+                PublishedPolicy::Reject => DmarcPolicy::Reject,
+                PublishedPolicy::Quarantine => DmarcPolicy::Quarantine,
+                PublishedPolicy::None | PublishedPolicy::Unspecified => DmarcPolicy::None,
+            },
+        },
+        Err(_) => {
+            let domain = message.from.first().and_then(|from| from.rsplit_once('@'));
+            let domain = domain.map(|(_, domain)| domain.to_owned()).unwrap_or_default();
+            DmarcCheck { outcome: AuthResult::TempError, domain, policy: DmarcPolicy::None }
+        }
+    }
+}
+
+fn from_dmarc_result(result: &DmarcResult) -> AuthResult {
+    match result {
+        DmarcResult::Pass => AuthResult::Pass,
+        DmarcResult::Fail(_) => AuthResult::Fail,
+        DmarcResult::None => AuthResult::None,
+        DmarcResult::TempError(_) => AuthResult::TempError,
+        DmarcResult::PermError(_) => AuthResult::PermError,
+    }
+}
