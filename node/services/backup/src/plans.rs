@@ -1,5 +1,7 @@
 //! Backup plans, stored as directory documents so that every node has them.
 
+mod alerts;
+mod backup_target;
 mod state;
 
 use std::{collections::HashMap, sync::Arc};
@@ -9,25 +11,20 @@ use parking_lot::Mutex;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Environment, Timestamp};
 use posthouse_directory::{Actor, Change, Directory, Document, DocumentSpace};
-use posthouse_remote_storage::{RemoteStorage, StorageLocation};
+use posthouse_remote_storage::StorageLocation;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
-use zeroize::Zeroizing;
 
+use self::backup_target::{CachedRepository, TargetOpener};
 pub(crate) use self::state::PlanState;
 use crate::{
-    BackupError, BackupJob, BackupRetention, BackupSchedule, PlanInput, PlanView, Repository,
-    Result,
-    file::passphrase_problem,
-    repository::keys::{RepositoryKey, WrappedKey},
+    BackupError, BackupJob, BackupRetention, BackupSchedule, PlanInput, PlanView, Result,
+    file::passphrase_problem, repository::keys::WrappedKey,
 };
 
 /// The cluster level that backup plans require.
 const MIN_LEVEL_BACKUP_PLANS: u32 = 12;
 const MAX_PLANS: usize = 16;
-/// The vault contexts of the repository key and the target's secret.
-const KEY_CONTEXT: &str = "backup key";
-const SECRET_CONTEXT: &str = "backup place";
 
 /// A backup plan as stored in the directory.
 #[derive(Clone, Serialize, Deserialize)]
@@ -57,12 +54,6 @@ impl Document for BackupPlan {
     const SPACE: DocumentSpace = DocumentSpace::BackupPlan;
     type Key = Uuid;
 }
-
-/// Opens the backup target at a location, given its secret.
-pub(crate) type TargetOpener =
-    Arc<dyn Fn(&StorageLocation, &str) -> Result<Arc<dyn RemoteStorage>> + Send + Sync>;
-/// A repository with the location and the encrypted secret that were used to open it.
-type CachedRepository = (StorageLocation, Vec<u8>, Repository);
 
 /// The cluster's backup plans. The value is cheap to clone and should be reused, because it caches
 /// open repositories.
@@ -115,40 +106,6 @@ impl BackupPlans {
         self.plan(id).map(|plan| self.view_of(plan))
     }
 
-    fn unseal(&self, context: &str, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>> {
-        let secret = self.auth.unseal(context, sealed).map(Zeroizing::new);
-        secret.ok_or_else(|| {
-            BackupError::storage("the secrets of the plan cannot be read: make it anew")
-        })
-    }
-
-    fn key(&self, plan: &BackupPlan) -> Result<RepositoryKey> {
-        RepositoryKey::from_bytes(&self.unseal(KEY_CONTEXT, &plan.key)?)
-            .ok_or(BackupError::NewerFormat)
-    }
-
-    fn open_target(
-        &self,
-        location: &StorageLocation,
-        secret: &[u8],
-    ) -> Result<Arc<dyn RemoteStorage>> {
-        (self.opener)(location, &String::from_utf8_lossy(&self.unseal(SECRET_CONTEXT, secret)?))
-    }
-
-    /// Returns the repository of a plan without contacting its target.
-    pub fn repository(&self, plan: Uuid) -> Result<Repository> {
-        let plan = self.plan(plan)?;
-        if let Some((location, secret, repository)) = self.repositories.lock().get(&plan.id)
-            && (location, secret) == (&plan.location, &plan.secret)
-        {
-            return Ok(repository.clone());
-        }
-        let repository =
-            Repository::new(self.open_target(&plan.location, &plan.secret)?, self.key(&plan)?);
-        self.repositories.lock().insert(plan.id, (plan.location, plan.secret, repository.clone()));
-        Ok(repository)
-    }
-
     pub(crate) fn cluster_id(&self) -> u128 {
         self.directory.cluster_id().unwrap_or_default()
     }
@@ -188,18 +145,8 @@ impl BackupPlans {
             None => input.location.resolve().await?,
         };
         let same = previous.as_ref().filter(|previous| previous.location == location);
-        let secret = match (&input.secret, same) {
-            (Some(secret), _) => self.auth.seal(SECRET_CONTEXT, secret.as_bytes()),
-            (None, Some(same)) => same.secret.clone(),
-            // The secret for one server is never sent to another.
-            (None, None) if location.needs_secret() => {
-                return Err(BackupError::Invalid(
-                    "secret",
-                    "this place needs its password or secret key".into(),
-                ));
-            }
-            (None, None) => self.auth.seal(SECRET_CONTEXT, &[]),
-        };
+        let secret =
+            self.seal_secret(input.secret.as_ref().map(|text| text.as_str()), &location, same)?;
         let passphrase = input.passphrase.as_ref().map(|text| text.as_str());
         let (key, wrapped) = match same.filter(|_| input.secret.is_none() && passphrase.is_none()) {
             // This path does not contact the target, so it works while the target is unavailable.
@@ -239,46 +186,6 @@ impl BackupPlans {
         }
         self.put(actor, &plan, text).await?;
         Ok(self.view_of(plan))
-    }
-
-    /// Ensures that the target holds the plan's key, wrapped with the passphrase. Returns the key
-    /// in vault-encrypted and in wrapped form.
-    async fn prepare_repository(
-        &self,
-        target: Arc<dyn RemoteStorage>,
-        previous: Option<&BackupPlan>,
-        passphrase: Option<&str>,
-    ) -> Result<(Vec<u8>, WrappedKey)> {
-        let (repository, wrapped) = match (previous, passphrase) {
-            (Some(previous), _) => {
-                let repository = Repository::new(target, self.key(previous)?);
-                let mut wrapped = repository.newest_key(&previous.wrapped).await?;
-                if let Some(passphrase) = passphrase {
-                    repository.check_owner(self.cluster_id()).await?;
-                    wrapped = repository.key().wrap(passphrase, wrapped.generation() + 1).await?;
-                }
-                (repository, wrapped)
-            }
-            (None, Some(passphrase)) => match Repository::find(target.clone(), passphrase).await? {
-                Some(found)
-                    if self.all().iter().any(|plan| found.0.key().authenticates(&plan.wrapped)) =>
-                {
-                    return Err(BackupError::DifferentRepository);
-                }
-                Some(found) => found,
-                None => Repository::create(target, passphrase).await?,
-            },
-            (None, None) => {
-                return Err(BackupError::Invalid("passphrase", "a plan needs a passphrase".into()));
-            }
-        };
-        match repository.check_owner(self.cluster_id()).await {
-            Ok(()) => drop(repository.ensure_key_files(&wrapped).await?),
-            // Another cluster's repository can still be read.
-            Err(BackupError::OwnedByOtherCluster) => {}
-            Err(error) => return Err(error),
-        }
-        Ok((self.auth.seal(KEY_CONTEXT, repository.key().bytes()), wrapped))
     }
 
     async fn put(&self, actor: Actor, plan: &BackupPlan, text: String) -> Result<()> {

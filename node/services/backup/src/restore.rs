@@ -8,6 +8,7 @@
 pub mod browse;
 mod compare;
 mod execution;
+mod folder_kind;
 mod jobs;
 mod live;
 mod runner;
@@ -15,6 +16,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 mod views;
+mod worker;
 
 use posthouse_directory::{Actor, Change, Directory};
 use posthouse_store::Stores;
@@ -27,10 +29,11 @@ use self::{
     target::RestoreTarget,
 };
 pub use self::{
+    folder_kind::FolderKind,
     runner::run,
     views::{
-        FolderKind, PreviewLine, RestoreAction, RestoreChangePage, RestoreChangeView,
-        RestoreCounts, RestoreMode, RestoreReport, RestoreRequest, RestoreState, RestoreView,
+        PreviewLine, RestoreAction, RestoreChangePage, RestoreChangeView, RestoreCounts,
+        RestoreMode, RestoreReport, RestoreRequest, RestoreState, RestoreView,
     },
 };
 use crate::{BackupError, BackupPlans, Result};

@@ -2,11 +2,11 @@
 //! point and prunes.
 
 mod dedup_index;
+mod incremental;
 pub(crate) mod label;
 mod packer;
 mod prune;
 mod repair;
-mod save;
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -120,7 +120,8 @@ pub(crate) async fn run(
 /// interrupted run are kept.
 async fn expire_before_backup(repository: &Repository, options: &RunOptions<'_>) -> Result<u64> {
     let summaries = PointCensus::take(repository, options, options.last_point).await?.summaries;
-    let (summaries, removed, expired_packs) = prune::expire(repository, options, summaries).await?;
+    let prune::Expiry { retained: summaries, removed, expired_packs } =
+        prune::expire(repository, options, summaries).await?;
     let expired_packs = &expired_packs - &prune::referenced_packs(&summaries);
     for pack in expired_packs {
         for file in repository.files_of(pack, true).await? {

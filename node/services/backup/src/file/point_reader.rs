@@ -9,8 +9,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     BackupTotals,
-    record::BackupRecord,
-    writer::{MAX_BATCH_BYTES, MAX_DEDUP_HASHES},
+    record::{BackupRecord, MAX_BATCH_BYTES, MAX_DEDUP_HASHES},
 };
 use crate::{
     BackupError, Repository, RestorePoint, Result, SavedFolder, SavedItem, SavedMailbox,

@@ -12,6 +12,10 @@ use crate::BackupError;
 
 /// The maximum size of a record in bytes: the largest message plus its metadata.
 pub(super) const MAX_RECORD: usize = Store::MAX_MESSAGE + (16 << 20);
+/// The maximum size of the bodies in one record. A larger body gets a record of its own.
+pub(super) const MAX_BATCH_BYTES: u64 = 4 << 20;
+/// The maximum number of body hashes kept for deduplication across mailboxes. Each takes 48 bytes.
+pub(super) const MAX_DEDUP_HASHES: usize = 1_000_000;
 
 /// The metadata at the start of a backup.
 #[derive(Clone, Serialize, Deserialize)]

@@ -11,8 +11,10 @@ use posthouse_store::{BodyHash, FolderId, MoveStep, MovedItem, SyncPosition};
 use tokio::{io::AsyncReadExt, sync::mpsc};
 
 use super::{
-    BackupHeader, BackupTotals, encryption::Encryptor, point_reader::PointReader,
-    record::BackupRecord,
+    BackupHeader, BackupTotals,
+    encryption::Encryptor,
+    point_reader::PointReader,
+    record::{BackupRecord, MAX_BATCH_BYTES, MAX_DEDUP_HASHES},
 };
 use crate::{
     BackupError, NodeState, Repository,
@@ -22,10 +24,6 @@ use crate::{
 
 /// The number of bytes of the directory database in one record.
 const DIRECTORY_CHUNK_SIZE: usize = 1 << 20;
-/// The maximum size of the bodies in one record. A larger body gets a record of its own.
-pub(crate) const MAX_BATCH_BYTES: u64 = 4 << 20;
-/// The maximum number of body hashes kept for deduplication across mailboxes. Each takes 48 bytes.
-pub(super) const MAX_DEDUP_HASHES: usize = 1_000_000;
 
 /// A channel for the backup data in chunks of about 1 MiB. An error item tells the receiver why the
 /// stream ended early.

@@ -1,4 +1,4 @@
-//! The results, due jobs and alerts of backup plans. They are stored as ephemerals beside the plan
+//! The results and due jobs of backup plans. They are stored as ephemerals beside the plan
 //! documents, so that runs do not create audit log entries.
 
 use std::time::Duration;
@@ -10,8 +10,7 @@ use uuid::Uuid;
 
 use super::{BackupPlan, BackupPlans};
 use crate::{
-    BackupAlert, BackupJob, BackupProgress, BackupReport, PlanView, RestorePointInfo,
-    RestoreTestReport, Result, schedule::local_time,
+    BackupJob, BackupProgress, BackupReport, PlanView, RestorePointInfo, RestoreTestReport, Result,
 };
 
 /// The ephemeral space in the directory. Each key is a plan id followed by one of the bytes below.
@@ -29,8 +28,6 @@ const STATE_TTL: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 const PROGRESS_TTL: Duration = Duration::from_secs(30);
 /// The delay before a failed run is retried.
 const RETRY_DELAY_MS: u64 = HOUR / 4;
-/// A backup is reported as missing if it has not started this long after its scheduled time.
-const OVERDUE_AFTER_MS: u64 = 2 * HOUR;
 /// The minimum interval between pack compactions, which read all manifests.
 const COMPACTION_INTERVAL_MS: u64 = 7 * DAY;
 
@@ -62,12 +59,12 @@ impl PlanState {
     }
 
     /// Returns the last run unless it produced a complete restore point.
-    fn failure(&self) -> Option<&BackupReport> {
+    pub(super) fn failure(&self) -> Option<&BackupReport> {
         self.last.as_ref().filter(|last| !last.point.as_ref().is_some_and(|point| point.complete))
     }
 
     /// Returns whether the last restore test found damage and no backup has run since.
-    fn needs_repair(&self) -> bool {
+    pub(super) fn needs_repair(&self) -> bool {
         let found = self.restore_test.as_ref().filter(|one| !one.damaged.is_empty());
         found.is_some_and(|found| self.last.as_ref().is_none_or(|last| last.began < found.ended))
     }
@@ -140,7 +137,7 @@ impl BackupPlans {
 
     /// Returns the first scheduled time after the last complete restore point. A time in the past
     /// causes a catch-up run.
-    fn next_scheduled(&self, plan: &BackupPlan, state: &PlanState) -> Option<Timestamp> {
+    pub(super) fn next_scheduled(&self, plan: &BackupPlan, state: &PlanState) -> Option<Timestamp> {
         let now = self.env.clock.now();
         let last = state.last_good.as_ref().map_or(plan.since, |good| good.at.max(plan.since));
         // A clock that was once far ahead must not stop all future backups.
@@ -211,131 +208,8 @@ impl BackupPlans {
             foreign: state.foreign,
         }
     }
-
-    /// Returns the alerts of all plans.
-    pub fn alerts(&self) -> Vec<BackupAlert> {
-        self.list().into_iter().flat_map(|plan| plan.alerts).collect()
-    }
-
-    fn plan_alerts(
-        &self,
-        plan: &BackupPlan,
-        state: &PlanState,
-        progress: Option<&BackupProgress>,
-    ) -> Vec<BackupAlert> {
-        let (name, mut all) = (&plan.name, Vec::new());
-        let mut add = |key: String, grave, title: &str, message: String, remedy: &str| {
-            let (key, title) = (format!("backup {} {key}", plan.id), title.to_owned());
-            all.push(BackupAlert { key, grave, title, message, remedy: remedy.to_owned() });
-        };
-        let format_time =
-            |at| local_time(at, &self.zone).map(|at| at.strftime("%Y-%m-%d %H:%M").to_string());
-        let (good, since) = match &state.last_good {
-            Some(good) => (
-                good.id,
-                format!("the last good one is of {}", format_time(good.at).unwrap_or_default()),
-            ),
-            None => (0, "there is no good one yet".to_owned()),
-        };
-        let is_late = self
-            .next_scheduled(plan, state)
-            .is_some_and(|at| at.0 + OVERDUE_AFTER_MS < self.env.clock.now().0);
-        match state.failure().filter(|_| !(plan.paused && state.foreign)) {
-            Some(_) if state.foreign => add(
-                format!("foreign {good}"),
-                true,
-                "No backups are made",
-                format!(
-                    "the backup {name:?} is not made: another cluster writes to {}",
-                    plan.location
-                ),
-                "If that cluster is gone for good, take the plan over on the page Backup. If this one is only a trial, pause the plan.",
-            ),
-            Some(BackupReport { error: Some(reason), .. }) => add(
-                format!("failed {good}"),
-                true,
-                "A backup has failed",
-                format!("the backup {name:?} has failed, and {since}: {reason}"),
-                "Unless the plan is paused, it is tried again every 15 minutes and goes on where it stopped.",
-            ),
-            Some(BackupReport { missed, .. }) => add(
-                format!("incomplete {good}"),
-                true,
-                "A backup lacks something",
-                format!("the backup {name:?} lacks something, and {since}: {}", summarise(missed)),
-                "Look at the stores on the page Cluster. All other mail was saved.",
-            ),
-            None if is_late && progress.is_none_or(|one| one.job != BackupJob::Backup) => add(
-                format!("missing {good}"),
-                true,
-                "A backup is missing",
-                format!("the backup {name:?} was not made at its time, and {since}"),
-                "It is made up as soon as the cluster has a majority and no other plan runs.",
-            ),
-            None => {}
-        }
-        let Some(last) = state.last.as_ref() else { return all };
-        if !last.damaged.is_empty() && last.point.is_some() {
-            add(
-                format!("damaged {}", blake3::hash(last.damaged.concat().as_bytes())),
-                false,
-                "Files of a backup were missing or damaged",
-                format!(
-                    "files of the backup {name:?} were missing or damaged: {}",
-                    summarise(&last.damaged)
-                ),
-                "What the server still has was sent again; older restore points may lack what was deleted since. Check the disks there, and who can write to them.",
-            );
-        }
-        if let Some(newest) = last.lacking.last() {
-            add(
-                format!("lacking {newest}"),
-                false,
-                "Older restore points lack files",
-                format!(
-                    "{} older restore points of the backup {name:?} lack files",
-                    last.lacking.len()
-                ),
-                "The rest of them can be restored. If you have a copy of the place, put the files back.",
-            );
-        }
-        if let Some(reason) = &last.untidy {
-            add(
-                format!("untidy {}", state.thinned.0),
-                false,
-                "Old backups are not removed",
-                format!("the backup {name:?} was made, but old ones were not removed: {reason}"),
-                "The next run tries again. The plan's user needs the right to delete there.",
-            );
-        }
-        if let Some(failed) = state.restore_test.as_ref().filter(|one| !one.passed) {
-            let what = [failed.error.as_slice(), &failed.damaged, &failed.differences].concat();
-            let is_repaired =
-                !failed.damaged.is_empty() && !state.needs_repair() && state.failure().is_none();
-            add(
-                format!("rehearsal {}", blake3::hash(what.concat().as_bytes())),
-                !is_repaired,
-                "The rehearsal of a backup has failed",
-                format!("the rehearsal of the backup {name:?} has failed: {}", summarise(&what)),
-                match is_repaired {
-                    true => {
-                        "A backup since has sent again what was damaged. Rehearse once more to be sure."
-                    }
-                    false => {
-                        "The next backup sends again what is damaged. Rehearse once more after it."
-                    }
-                },
-            );
-        }
-        all
-    }
 }
 
 fn actor() -> Actor {
     Actor::System("backups".into())
-}
-
-fn summarise(lines: &[String]) -> String {
-    let more = if lines.len() > 3 { "; and more" } else { "" };
-    format!("{}{more}", lines[..lines.len().min(3)].join("; "))
 }

@@ -14,8 +14,8 @@ use super::{
     compare::{ItemAction, LiveItem},
     jobs::{JobRecord, RestoreJob, RestoreProgress, RestoreStep},
     live::LiveMailbox,
-    runner::RestoreRunner,
     target::{self, FolderPair, RestoreTarget},
+    worker::RestoreWorker,
 };
 use crate::{Repository, RestorePoint, SavedItem, SavedMailbox};
 
@@ -30,7 +30,7 @@ const REPORT_SIZE_LIMITS: (usize, usize) = (40_000, 20_000);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct JobExecution<'a> {
-    runner: &'a RestoreRunner,
+    worker: &'a RestoreWorker,
     job: &'a RestoreJob,
     pub(super) is_preview: bool,
     /// The approved preview, or `None` while the preview itself is being computed.
@@ -70,21 +70,21 @@ fn batches(saved: &[SavedItem]) -> Vec<std::ops::Range<usize>> {
 }
 
 impl<'a> JobExecution<'a> {
-    pub(super) fn new(runner: &'a RestoreRunner, job: &'a RestoreJob) -> Self {
-        let jobs = runner.restores.jobs();
+    pub(super) fn new(worker: &'a RestoreWorker, job: &'a RestoreJob) -> Self {
+        let jobs = worker.restores.jobs();
         let (is_preview, progress) =
             (!jobs.has(job.id, JobRecord::Started), jobs.get(job.id, JobRecord::RestoreProgress));
         let (is_resumed, last_saved) = (progress.is_some(), Duration::ZERO);
         let progress = progress.unwrap_or_default();
         let preview = jobs.get(job.id, JobRecord::Preview).filter(|_| !is_preview);
         let mut execution =
-            Self { runner, job, is_preview, preview, progress, is_resumed, last_saved };
+            Self { worker, job, is_preview, preview, progress, is_resumed, last_saved };
         execution.last_saved = execution.now();
         execution
     }
 
     fn now(&self) -> Duration {
-        self.runner.restores.directory.environment().clock.monotonic()
+        self.worker.restores.directory.environment().clock.monotonic()
     }
 
     pub(super) fn report(&self) -> RestoreReport {
@@ -94,7 +94,7 @@ impl<'a> JobExecution<'a> {
     async fn save_progress(&mut self) -> Result<(), RestoreError> {
         let part =
             if self.is_preview { JobRecord::PreviewProgress } else { JobRecord::RestoreProgress };
-        self.runner.restores.jobs().put(self.job.id, part, &self.progress).await?;
+        self.worker.restores.jobs().put(self.job.id, part, &self.progress).await?;
         self.last_saved = self.now();
         Ok(())
     }
@@ -132,7 +132,7 @@ impl<'a> JobExecution<'a> {
         step: RestoreStep,
         counts: RestoreCounts,
     ) -> Result<RestoreCounts, RestoreError> {
-        self.runner.check_active(self.job.id)?;
+        self.worker.check_active(self.job.id)?;
         let progress = &mut self.progress;
         if progress.step != Some(step) {
             (progress.step, progress.last) = (Some(step), counts);
@@ -200,11 +200,11 @@ impl<'a> JobExecution<'a> {
         &self,
         mailboxes: &[&SavedMailbox],
     ) -> Result<Vec<Option<ModSeq>>, RestoreError> {
-        let (restores, id) = (&self.runner.restores, self.job.id);
+        let (restores, id) = (&self.worker.restores, self.job.id);
         let mut watermarks = restores.jobs().watermarks(id);
         if watermarks.len() < mailboxes.len() {
             for saved in mailboxes.iter().skip(watermarks.len()) {
-                self.runner.check_active(id)?;
+                self.worker.check_active(id)?;
                 let live =
                     LiveMailbox::new(&restores.stores, self.job.order.to.unwrap_or(saved.id.0));
                 watermarks.push(match live.watermark().await {
@@ -223,8 +223,8 @@ impl<'a> JobExecution<'a> {
         (number, saved): (u32, &SavedMailbox),
         watermark: Option<ModSeq>,
     ) -> Result<(), RestoreError> {
-        let (runner, job) = (self.runner, self.job);
-        let target = RestoreTarget::new(&runner.restores.directory, &job.order, job.at, saved);
+        let (worker, job) = (self.worker, self.job);
+        let target = RestoreTarget::new(&worker.restores.directory, &job.order, job.at, saved);
         let target = target.map_err(RestoreError::Mailbox)?;
         let absent = || {
             RestoreError::Mailbox(
@@ -232,11 +232,11 @@ impl<'a> JobExecution<'a> {
             )
         };
         let watermark = watermark.ok_or_else(absent)?;
-        let _guard = match runner.mailbox_lock(target.mailbox).filter(|_| !self.is_preview) {
+        let _guard = match worker.mailbox_lock(target.mailbox).filter(|_| !self.is_preview) {
             Some(lock) => Some(lock.lock().await),
             None => None,
         };
-        let live = LiveMailbox::new(&runner.restores.stores, target.mailbox);
+        let live = LiveMailbox::new(&worker.restores.stores, target.mailbox);
         let context = MailboxContext { number, repository, target, live, watermark };
         let before = self.progress.report.counts;
         if saved.fingerprint.is_none() {
@@ -245,7 +245,7 @@ impl<'a> JobExecution<'a> {
                 "{owner}: not all of the mailbox could be read for this backup"
             ));
         }
-        let mut pairs = context.target.pairs(repository, &context.live).await?;
+        let pairs = context.target.pairs(repository, &context.live).await?;
         for (folder, pair) in (0..).zip(pairs.iter().filter(|pair| pair.saved.is_some())) {
             if !self.is_past((number, false, folder, u32::MAX)) {
                 let before = self.progress.report.counts;
@@ -256,25 +256,8 @@ impl<'a> JobExecution<'a> {
                 self.finish_folder(&context, pair, before, restored)?;
             }
         }
-        // An item that failed to restore may have been moved to another folder, where it would look
-        // like an item added after the backup.
-        let skips_removal = saved.fingerprint.is_none() || self.progress.spared == Some(number);
-        if context.target.removes_extra() && skips_removal {
-            let owner = browse::mailbox_label(saved);
-            self.report_problem(&format!(
-                "{owner}: nothing goes to the bin, as not all comes back. Try another restore point"
-            ));
-        } else if context.target.removes_extra() {
-            let id = |pair: &FolderPair| pair.current.as_ref().map(|current| current.id.0);
-            pairs.sort_by_key(id);
-            for pair in &pairs {
-                let Some(folder) = id(pair) else { continue };
-                if !self.is_past((number, true, folder, u32::MAX)) {
-                    let before = self.progress.report.counts;
-                    let cleared = self.remove_extra(&context, pair, folder).await;
-                    self.finish_folder(&context, pair, before, cleared)?;
-                }
-            }
+        if context.target.removes_extra() {
+            self.remove_extra_from_folders(&context, pairs).await?;
         }
         if self.is_preview {
             let incoming = self.progress.report.counts.minus(before);
@@ -286,6 +269,50 @@ impl<'a> JobExecution<'a> {
                 .map_or(Ok(()), Err);
         }
         Ok(())
+    }
+
+    /// Performs the removal phase for a mailbox, unless some of its items could not be restored.
+    async fn remove_extra_from_folders(
+        &mut self,
+        context: &MailboxContext<'_>,
+        mut pairs: Vec<FolderPair>,
+    ) -> Result<(), RestoreError> {
+        let (number, saved) = (context.number, context.target.saved);
+        // An item that failed to restore may have been moved to another folder, where it would look
+        // like an item added after the backup.
+        let skips_removal = saved.fingerprint.is_none() || self.progress.spared == Some(number);
+        if skips_removal {
+            let owner = browse::mailbox_label(saved);
+            self.report_problem(&format!(
+                "{owner}: nothing goes to the bin, as not all comes back. Try another restore point"
+            ));
+            return Ok(());
+        }
+        let id = |pair: &FolderPair| pair.current.as_ref().map(|current| current.id.0);
+        pairs.sort_by_key(id);
+        for pair in &pairs {
+            let Some(folder) = id(pair) else { continue };
+            if !self.is_past((number, true, folder, u32::MAX)) {
+                let before = self.progress.report.counts;
+                let cleared = self.remove_extra(context, pair, folder).await;
+                self.finish_folder(context, pair, before, cleared)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn report_damaged_item(
+        &mut self,
+        context: &MailboxContext<'_>,
+        pair: &FolderPair,
+        lost: &SavedItem,
+    ) {
+        let SavedItem { subject, from, item, .. } = lost;
+        let from = if from.is_empty() { String::new() } else { format!(" from {from}") };
+        self.report_problem(&format!(
+            "{}, {}: number {} (\"{subject}\"{from}) is damaged in this backup. Try another restore point",
+            context.target.address, pair.name, item.uid
+        ));
     }
 
     /// Finishes a folder. An error in it does not stop the other folders, and a preview gets a line
@@ -372,13 +399,7 @@ impl<'a> JobExecution<'a> {
             if !self.is_preview {
                 for lost in write::fetch_bodies(context, &mut pending).await? {
                     counts.lost += 1;
-                    let SavedItem { subject, from, item, .. } = lost;
-                    let from =
-                        if from.is_empty() { String::new() } else { format!(" from {from}") };
-                    self.report_problem(&format!(
-                        "{}, {}: number {} (\"{subject}\"{from}) is damaged in this backup. Try another restore point",
-                        context.target.address, pair.name, item.uid
-                    ));
+                    self.report_damaged_item(context, pair, lost);
                 }
             }
             self.begin_step(
@@ -393,13 +414,13 @@ impl<'a> JobExecution<'a> {
                 id.ok_or_else(|| RestoreError::Folder("somebody has removed it meanwhile".into()))?;
             let (started, mut done) = (self.now(), RestoreCounts::default());
             let put = write::FolderWriter { context, pair, folder: id, names: &names };
-            let outcome = put.write_batch(self.job.id, step, pending, self.runner, &mut done).await;
+            let outcome = put.write_batch(self.job.id, step, pending, self.worker, &mut done).await;
             self.adjust_counts(outcome, done)?;
             if !self.is_resumed {
                 posthouse_cluster::failpoint::hit("restore-portion");
             }
             // Pausing leaves store capacity for interactive users.
-            let clock = &self.runner.restores.directory.environment().clock;
+            let clock = &self.worker.restores.directory.environment().clock;
             clock.sleep(self.now().saturating_sub(started) / 4).await;
         }
         Ok(())

@@ -5,14 +5,13 @@ use std::{collections::HashSet, time::Duration};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use posthouse_cluster::Backoff;
 use posthouse_directory::{Actor, DirectoryUpdate};
-use posthouse_jobs::{Leadership, wait_for_event};
-use tokio::sync::Mutex;
-use uuid::Uuid;
+use posthouse_jobs::wait_for_event;
 
 use super::{
     RestoreError, RestoreReport, RestoreService,
     execution::JobExecution,
     jobs::{self, JobRecord, RestoreJob},
+    worker::RestoreWorker,
 };
 use crate::BackupError;
 
@@ -24,29 +23,20 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff =
     Backoff::Exponential { initial: POLL_INTERVAL, max: Duration::from_secs(16) };
 
-pub(super) struct RestoreRunner {
-    pub(super) restores: RestoreService,
-    node: u64,
-    /// Striped per-mailbox locks. Two concurrent jobs on one mailbox would each restore the missing
-    /// items.
-    mailbox_locks: [Mutex<()>; 64],
-}
-
 /// Runs restore jobs whenever this node is the leader, until the future is dropped.
 pub async fn run(restores: RestoreService, node: u64) {
     let mut updates = restores.directory.updates();
-    let mailbox_locks = std::array::from_fn(|_| Mutex::new(()));
-    let runner = &RestoreRunner { restores, node, mailbox_locks };
-    let (jobs, clock) = (runner.restores.jobs(), &runner.restores.directory.environment().clock);
+    let worker = &RestoreWorker::new(restores, node);
+    let (jobs, clock) = (worker.restores.jobs(), &worker.restores.directory.environment().clock);
     let (mut busy, mut working) = (HashSet::new(), FuturesUnordered::new());
     loop {
-        let mut pending = if runner.is_leader() { jobs.all() } else { Vec::new() };
+        let mut pending = if worker.is_leader() { jobs.all() } else { Vec::new() };
         pending.retain(|job| jobs.is_active(job.id) && !busy.contains(&job.id));
         pending.sort_by_key(|job| job.asked);
         for job in pending.into_iter().take(MAX_CONCURRENT_JOBS - busy.len()) {
             busy.insert(job.id);
             working.push(async move {
-                posthouse_store::Actor::server("restore").scope(runner.run_job(&job)).await;
+                posthouse_store::Actor::server("restore").scope(worker.run_job(&job)).await;
                 job.id
             });
         }
@@ -62,21 +52,7 @@ fn is_job_change(update: &DirectoryUpdate) -> bool {
     matches!(update, DirectoryUpdate::Ephemeral(space) if *space == jobs::SPACE)
 }
 
-impl RestoreRunner {
-    fn is_leader(&self) -> bool {
-        Leadership::WithQuorum.is_held(&self.restores.directory, self.node)
-    }
-
-    pub(super) fn check_active(&self, job: Uuid) -> Result<(), RestoreError> {
-        let jobs = self.restores.jobs();
-        let is_active = self.is_leader() && jobs.is_active(job) && jobs.has(job, JobRecord::Job);
-        if is_active { Ok(()) } else { Err(RestoreError::Aborted) }
-    }
-
-    pub(super) fn mailbox_lock(&self, mailbox: Uuid) -> Option<&Mutex<()>> {
-        self.mailbox_locks.get((mailbox.as_u128() % self.mailbox_locks.len() as u128) as usize)
-    }
-
+impl RestoreWorker {
     /// Runs the preview or the restore of a job. Returns when it has finished or this node is not
     /// responsible for it any more.
     async fn run_job(&self, job: &RestoreJob) {

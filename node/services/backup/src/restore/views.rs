@@ -1,12 +1,11 @@
 //! API types for restore requests and reports.
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::FolderUse;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::browse::SavedItemView;
+use super::{FolderKind, browse::SavedItemView};
 
 /// What to restore, and where.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -202,36 +201,6 @@ pub struct PreviewLine {
     pub kind: FolderKind,
     /// The numbers of affected items.
     pub counts: RestoreCounts,
-}
-
-/// The type of items in a folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(as = SavedFolderKind)]
-pub enum FolderKind {
-    /// Messages.
-    Mail,
-    /// Events.
-    Calendar,
-    /// Tasks.
-    Tasks,
-    /// Contacts.
-    Contacts,
-    /// Notes.
-    Notes,
-}
-
-impl FolderKind {
-    /// Returns `None` for folders that are hidden from users, namely recovery folders.
-    pub(super) fn from_use(purpose: FolderUse) -> Option<Self> {
-        match purpose {
-            FolderUse::Calendar => Some(Self::Calendar),
-            FolderUse::Tasks => Some(Self::Tasks),
-            FolderUse::Contacts => Some(Self::Contacts),
-            FolderUse::Notes => Some(Self::Notes),
-            other => other.is_mail().then_some(Self::Mail),
-        }
-    }
 }
 
 /// A page of the changes that a restore would make in one folder.

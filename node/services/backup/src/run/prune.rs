@@ -72,13 +72,21 @@ impl PointCensus {
     }
 }
 
-/// Deletes the expired restore points, except those in use by a restore. Returns the remaining
-/// ones, the number deleted, and the packs that the deleted ones referred to.
+/// The result of deleting the expired restore points.
+pub(super) struct Expiry {
+    pub(super) retained: Vec<PointSummary>,
+    /// The number of restore points that were deleted.
+    pub(super) removed: u64,
+    /// The packs that the deleted restore points referred to.
+    pub(super) expired_packs: BTreeSet<PackId>,
+}
+
+/// Deletes the expired restore points, except those in use by a restore.
 pub(super) async fn expire(
     repository: &Repository,
     options: &RunOptions<'_>,
     summaries: Vec<PointSummary>,
-) -> Result<(Vec<PointSummary>, u64, BTreeSet<PackId>)> {
+) -> Result<Expiry> {
     let all: Vec<_> =
         summaries.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
     let mut kept = options.retention.points_to_keep(&all, options.zone);
@@ -88,7 +96,11 @@ pub(super) async fn expire(
     for summary in &expired {
         repository.remove_point(summary.info.id).await?;
     }
-    Ok((retained, expired.len() as u64, referenced_packs(&expired)))
+    Ok(Expiry {
+        retained,
+        removed: expired.len() as u64,
+        expired_packs: referenced_packs(&expired),
+    })
 }
 
 /// A Bloom filter of the referenced blobs, with 32 bits per blob. It has false positives but no
@@ -168,7 +180,8 @@ impl BackupRun<'_> {
             let text = format!("points/{id}-* has gone while the backup was made");
             return Err(BackupError::Unavailable(text));
         }
-        let (summaries, removed, _) = expire(self.repository, self.options, summaries).await?;
+        let Expiry { retained: summaries, removed, .. } =
+            expire(self.repository, self.options, summaries).await?;
         self.report.removed += removed;
         let (needed, inventory) =
             (referenced_packs(&summaries), self.repository.inventory().await?);

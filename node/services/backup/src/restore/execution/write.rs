@@ -17,8 +17,8 @@ use crate::{
         compare::LiveItem,
         jobs::RestoreStep,
         live::{self, LiveMailbox},
-        runner::RestoreRunner,
         target::FolderPair,
+        worker::RestoreWorker,
     },
 };
 
@@ -136,7 +136,7 @@ impl FolderWriter<'_> {
         job: Uuid,
         (_, _, number, batch): RestoreStep,
         pending: Vec<PendingItem<'_>>,
-        runner: &RestoreRunner,
+        worker: &RestoreWorker,
         done: &mut RestoreCounts,
     ) -> Result<(), RestoreError> {
         let (live, mailbox, folder) = (&self.context.live, self.context.live.mailbox, self.folder);
@@ -164,7 +164,7 @@ impl FolderWriter<'_> {
             // The id deduplicates the request: one sent by a crashing node may arrive after the
             // next node has compared the folder.
             let id = live::request_id(job, self.context.target.saved.id, number, batch);
-            let at = runner.restores.directory.environment().clock.now();
+            let at = worker.restores.directory.environment().clock.now();
             let request = Request::Append { mailbox, folder: self.pair.path.clone(), messages };
             live.call(Call { id, at, request }).await?;
         }

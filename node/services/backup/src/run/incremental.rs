@@ -30,6 +30,33 @@ struct SegmentChanges {
     emails: Vec<MovedEmail>,
 }
 
+impl SegmentChanges {
+    /// Merges the changes into the items of a segment. Returns the UIDs of those with a new body.
+    fn apply_to(self, all: &mut BTreeMap<Uid, SavedItem>) -> BTreeSet<Uid> {
+        let mut new = BTreeSet::new();
+        for item in self.items {
+            match all.get_mut(&item.uid).filter(|old| old.item.body == item.body) {
+                Some(old) => old.item = item,
+                None => {
+                    let (from, subject, pack) = (String::new(), String::new(), PackId(0));
+                    new.insert(item.uid);
+                    all.insert(
+                        item.uid,
+                        SavedItem { item, from, subject, object: None, email: None, pack },
+                    );
+                }
+            }
+        }
+        for row in self.objects {
+            all.entry(row.uid).and_modify(|one| one.object = Some(row));
+        }
+        for email in self.emails {
+            all.entry(email.uid).and_modify(|one| one.email = Some(email));
+        }
+        new
+    }
+}
+
 /// The previous restore point is unreadable or inconsistent with the store, so the mailbox must be
 /// read in full.
 struct BaselineMismatch;
@@ -247,26 +274,7 @@ impl BackupRun<'_> {
     ) -> Result<Vec<SavedItem>> {
         let mut all: BTreeMap<Uid, SavedItem> =
             old.into_iter().map(|one| (one.item.uid, one)).collect();
-        let mut new = BTreeSet::new();
-        for item in updates.items {
-            match all.get_mut(&item.uid).filter(|old| old.item.body == item.body) {
-                Some(old) => old.item = item,
-                None => {
-                    let (from, subject, pack) = (String::new(), String::new(), PackId(0));
-                    new.insert(item.uid);
-                    all.insert(
-                        item.uid,
-                        SavedItem { item, from, subject, object: None, email: None, pack },
-                    );
-                }
-            }
-        }
-        for row in updates.objects {
-            all.entry(row.uid).and_modify(|one| one.object = Some(row));
-        }
-        for email in updates.emails {
-            all.entry(email.uid).and_modify(|one| one.email = Some(email));
-        }
+        let new = updates.apply_to(&mut all);
         let envelopes = match folder.purpose.is_mail() && !new.is_empty() {
             true => source.envelopes(folder.id, UidSet::from_uids(new.iter().copied())).await,
             false => HashMap::new(),
