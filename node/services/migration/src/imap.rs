@@ -1,13 +1,66 @@
-//! Builds the IMAP account of one user from the server settings that the administrator entered.
+//! The settings of an IMAP source, and the account that they yield for one user.
 
 use posthouse_import::{
     ImportSource, SourceError,
     imap::{self, ImapAccount, ImapSource, LoginMethod},
 };
 use posthouse_remote_storage::net;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
-use crate::{MigrationLogin, Security, source::SourceCredentials};
+use crate::credentials::SourceCredentials;
+
+/// The transport security of the connection to an IMAP server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = MigrationSecurity)]
+pub enum Security {
+    /// Implicit TLS.
+    #[default]
+    Tls,
+    /// Mandatory STARTTLS. No credentials are sent without it.
+    Starttls,
+    /// No encryption. Passwords and mail can be read in transit.
+    None,
+}
+
+/// How to sign in to the mailboxes of an IMAP server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "by", rename_all = "snake_case")]
+#[schema(as = MigrationSignOn)]
+pub enum MigrationLogin {
+    /// With each user's own password.
+    #[default]
+    Own,
+    /// As an administrator who acts on behalf of each user (SASL PLAIN). Dovecot, Zimbra and Cyrus
+    /// support this.
+    Administrator {
+        /// The administrator's user name.
+        name: String,
+    },
+    /// As a Dovecot master user: `user*master`.
+    Master {
+        /// The name of the master user.
+        name: String,
+        /// The separator between the two names, usually `*`.
+        separator: String,
+    },
+    /// As an Exchange account with full access to the mailboxes: `DOMAIN/administrator/user`.
+    Exchange {
+        /// The account name, as `DOMAIN/administrator`.
+        name: String,
+    },
+    /// With the master password of Kerio Connect.
+    Kerio,
+    /// With the client secret of an application that is registered in Microsoft 365.
+    Microsoft {
+        /// The tenant ID.
+        tenant: String,
+        /// The application (client) ID.
+        client: String,
+    },
+}
 
 /// The fields of [`crate::MigrationSource::Imap`].
 pub(crate) struct ImapSettings<'a> {

@@ -9,7 +9,9 @@
 //! | mailbox export | [`export`] |
 #![forbid(unsafe_code)]
 
+mod context;
 mod control;
+mod credentials;
 pub mod entries;
 pub mod export;
 mod folder_names;
@@ -31,6 +33,7 @@ mod throttle;
 mod tracker;
 
 pub use control::{MigrationError, Migrations, NewMigrationUser};
+pub use imap::{MigrationLogin, Security};
 pub use plan::{
     MigrationPlan, MigrationSettings, MigrationStage, MigrationState, MigrationUser, stage,
 };
@@ -39,7 +42,7 @@ pub use progress::{
     MigrationRemark, MigrationReport,
 };
 pub use scheduler::MigrationScheduler;
-pub use source::{MigrationLogin, MigrationSource, Security};
+pub use source::MigrationSource;
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]

@@ -15,10 +15,10 @@ use posthouse_store::{Flags, FolderId, FolderUse, Uid, UidSet};
 
 use crate::{
     MigrationAmount, MigrationJob,
+    context::SourceRun,
     folder_names::{map_names, special_uses},
     ledger::{ImportedMessage, Ledger, ShortHash, shorten},
     retry::{RetryingSource, batches},
-    run::SourceRun,
     target::{RemainingQuota, RunError},
     tracker::{describe_item, display_name},
 };
@@ -93,21 +93,7 @@ pub(crate) async fn import(
     let local_folders = run.target.mail_folders().await?;
     let by_use =
         local_folders.iter().rev().map(|folder| (folder.purpose, folder.name.clone())).collect();
-    let (missing, missed, unmatched_messages, failed_sizes, trash_folders) = Default::default();
-    let local_folders = local_folders.into_iter().map(|folder| (folder.id.0, folder)).collect();
-    let (quota, is_complete) = (run.target.remaining_quota().await?, source_run.is_complete);
-    let mut importer = MailImporter {
-        source_run,
-        ledger,
-        local_folders,
-        missing,
-        missed,
-        unmatched_messages,
-        failed_sizes,
-        is_complete,
-        trash_folders,
-        quota,
-    };
+    let mut importer = MailImporter::new(source_run, ledger, local_folders).await?;
     let mut all = Vec::new();
     for ((folder, mapped), purpose) in
         folders.iter().zip(map_names(folders, &by_use)).zip(special_uses(folders))
@@ -155,7 +141,26 @@ pub(crate) async fn import(
     Ok(())
 }
 
-impl MailImporter<'_> {
+impl<'a> MailImporter<'a> {
+    async fn new(
+        source_run: &'a SourceRun<'a>,
+        ledger: &'a mut Ledger,
+        local_folders: Vec<posthouse_store::Folder>,
+    ) -> Result<Self, RunError> {
+        Ok(Self {
+            source_run,
+            ledger,
+            local_folders: local_folders.into_iter().map(|folder| (folder.id.0, folder)).collect(),
+            missing: HashMap::new(),
+            missed: HashMap::new(),
+            unmatched_messages: HashMap::new(),
+            failed_sizes: HashSet::new(),
+            is_complete: source_run.is_complete,
+            trash_folders: HashSet::new(),
+            quota: source_run.run.target.remaining_quota().await?,
+        })
+    }
+
     /// Reports an error that affects only one folder, so that the import continues. Other errors
     /// are returned.
     fn report_folder_error(

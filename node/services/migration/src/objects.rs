@@ -13,10 +13,10 @@ use posthouse_store::{
 
 use crate::{
     MigrationAmount, MigrationJob,
+    context::SourceRun,
     entries::{self, ObjectResult},
     ledger::{ImportedItem, ImportedObject, Ledger, LedgerRecord, ShortHash, hash, shorten},
     retry::{RetryingSource, batches},
-    run::SourceRun,
     target::{RemainingQuota, RunError, split_refusal, unexpected_response},
     tracker::{describe_item, display_name},
 };
@@ -25,6 +25,9 @@ use crate::{
 const MAX_OBJECTS: usize = 200_000;
 /// The number of objects that are stored concurrently, so that they share disk syncs.
 const WRITE_CONCURRENCY: usize = 64;
+
+/// The objects in a source item, or the reason why the item cannot be read.
+type ParsedItem = Result<Vec<ObjectResult>, String>;
 
 /// A source folder that is being synchronised.
 struct FolderSync<'a> {
@@ -55,11 +58,7 @@ fn resource_name(ident: &str, is_card: bool) -> String {
 
 /// Parses a fetched item into objects. A calendar object that a server stores as a single resource
 /// keeps its exact bytes.
-fn parse_item(
-    fetched: FetchResult,
-    is_cards: bool,
-    is_server: bool,
-) -> Result<Vec<ObjectResult>, String> {
+fn parse_item(fetched: FetchResult, is_cards: bool, is_server: bool) -> ParsedItem {
     let text = match fetched {
         FetchResult::Bytes(text) => text,
         FetchResult::Gone => return Err("it was listed, but not handed out".into()),
@@ -173,7 +172,7 @@ impl ObjectImporter<'_> {
     async fn store(
         &mut self,
         sync: &FolderSync<'_>,
-        all: Vec<(&SourceItem, Result<Vec<ObjectResult>, String>)>,
+        all: Vec<(&SourceItem, ParsedItem)>,
         superseded: &mut Vec<ImportedObject>,
     ) -> Result<(), RunError> {
         let (run, folder) = (self.source_run.run, display_name(sync.folder));
@@ -227,29 +226,39 @@ impl ObjectImporter<'_> {
                 item.version = None;
             }
         }
-        for (entry, mut item) in items.into_iter().filter(|_| run.job == MigrationJob::Copy) {
-            let old = self
-                .imported_item(sync.folder_key, entry)
-                .map(|it| it.objects.clone())
-                .unwrap_or_default();
-            let now: HashSet<_> =
-                item.objects.iter().map(|it| (it.folder, it.ident.clone())).collect();
-            let old = old.into_iter().filter(|it| !now.contains(&(it.folder, it.ident.clone())));
-            // Objects of an item that could not be imported completely are not treated as deleted.
-            if item.version.is_some() {
-                superseded.extend(old)
-            } else {
-                item.objects.extend(old)
-            }
-            if self.imported_item(sync.folder_key, entry) != Some(&item) {
-                self.ledger.record(LedgerRecord::Objects(
-                    sync.folder_key,
-                    entry.key.clone(),
-                    Some(item),
-                ));
-            }
+        for (entry, item) in items.into_iter().filter(|_| run.job == MigrationJob::Copy) {
+            self.record_item(sync, entry, item, superseded);
         }
         Ok(())
+    }
+
+    /// Records an item in the ledger, and adds the objects that it no longer has to `superseded`.
+    fn record_item(
+        &mut self,
+        sync: &FolderSync<'_>,
+        entry: &SourceItem,
+        mut item: ImportedItem,
+        superseded: &mut Vec<ImportedObject>,
+    ) {
+        let old = self
+            .imported_item(sync.folder_key, entry)
+            .map(|it| it.objects.clone())
+            .unwrap_or_default();
+        let now: HashSet<_> = item.objects.iter().map(|it| (it.folder, it.ident.clone())).collect();
+        let old = old.into_iter().filter(|it| !now.contains(&(it.folder, it.ident.clone())));
+        // Objects of an item that could not be imported completely are not treated as deleted.
+        if item.version.is_some() {
+            superseded.extend(old)
+        } else {
+            item.objects.extend(old)
+        }
+        if self.imported_item(sync.folder_key, entry) != Some(&item) {
+            self.ledger.record(LedgerRecord::Objects(
+                sync.folder_key,
+                entry.key.clone(),
+                Some(item),
+            ));
+        }
     }
 
     /// Applies the changes concurrently, and returns the refusal, if any, for each.

@@ -22,12 +22,13 @@ use uuid::Uuid;
 
 use crate::{
     MigrationActivity, MigrationJob, MigrationProgress, MigrationStage, MigrationState, Migrations,
+    context::MigrationRun,
     control::{PROGRESS_SPACE, REQUEST_SPACE, put_document},
+    credentials::SourceCredentials,
     ledger::hash,
     plan::{StoredPlan, StoredUser, key, stored_plans, stored_user, stored_users},
     progress::StoredProgress,
-    run::{MigrationRun, OpenedSource},
-    source::SourceCredentials,
+    run::OpenedSource,
     target::{RunError, TargetMailbox},
     throttle::Throttle,
     tracker::ProgressTracker,
@@ -72,6 +73,16 @@ struct RunTask {
     job: MigrationJob,
 }
 
+/// A run that has been started.
+struct ActiveRun {
+    /// The id of the migration.
+    id: Uuid,
+    trigger: RunTrigger,
+    /// The stage of the user at the start of the run.
+    stage: MigrationStage,
+    task: AbortHandle,
+}
+
 /// The actor name for the administrative and mailbox audit logs.
 const ACTOR_NAME: &str = "move from elsewhere";
 
@@ -111,7 +122,7 @@ impl MigrationScheduler {
         let mut tasks = JoinSet::new();
         // The key is the account, so that a mailbox has only one run at a time across all
         // migrations.
-        let mut running = HashMap::<Uuid, (Uuid, RunTrigger, MigrationStage, AbortHandle)>::new();
+        let mut running = HashMap::<Uuid, ActiveRun>::new();
         // The due runs are cached with the time at which they were computed, because checking
         // thousands of users after each run would be slow.
         let mut queues = HashMap::<Uuid, (Instant, Vec<RunTask>)>::new();
@@ -121,7 +132,7 @@ impl MigrationScheduler {
             });
             let plans: HashMap<_, _> =
                 stored_plans(&self.migrations.directory).into_iter().collect();
-            for (account, (id, trigger, stage, task)) in &running {
+            for (account, ActiveRun { id, trigger, stage, task }) in &running {
                 let plan = plans.get(id).filter(|plan| self.runs_on_this_node(plan));
                 if !plan.is_some_and(|plan| {
                     self.is_still_wanted(*id, plan, *account, (*trigger, *stage))
@@ -130,7 +141,7 @@ impl MigrationScheduler {
                 }
             }
             for (id, plan) in plans.into_iter().filter(|(_, plan)| self.runs_on_this_node(plan)) {
-                let busy = running.values().filter(|(of, ..)| *of == id).count();
+                let busy = running.values().filter(|run| run.id == id).count();
                 let free = (plan.settings.at_once as usize).saturating_sub(busy);
                 let due = match queues.entry(id) {
                     Entry::Occupied(known) => known.into_mut(),
@@ -147,10 +158,8 @@ impl MigrationScheduler {
                         continue;
                     }
                     self.throttle.set_migrating(MailboxId(account), true);
-                    running.insert(
-                        account,
-                        (id, trigger, stage, tasks.spawn(self.clone().execute(task))),
-                    );
+                    let task = tasks.spawn(self.clone().execute(task));
+                    running.insert(account, ActiveRun { id, trigger, stage, task });
                 }
             }
             tokio::select! {
@@ -159,7 +168,7 @@ impl MigrationScheduler {
                 Some(ended) = tasks.join_next_with_id() => {
                     let has_panicked = ended.as_ref().is_err_and(|error| error.is_panic());
                     let ended = ended.map_or_else(|error| error.id(), |(id, ())| id);
-                    for (account, _) in running.extract_if(|_, (.., task)| task.id() == ended) {
+                    for (account, _) in running.extract_if(|_, run| run.task.id() == ended) {
                         self.throttle.set_migrating(MailboxId(account), false);
                     }
                     if has_panicked {

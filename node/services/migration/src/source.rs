@@ -1,7 +1,5 @@
 //! Describes migration sources, and opens them for one user.
 
-use std::path::Path;
-
 use posthouse_import::{
     ImportSource, SourceError,
     dav::{DavAccount, DavSource},
@@ -11,7 +9,10 @@ use posthouse_remote_storage::StorageLocation;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::imap::ImapSettings;
+use crate::{
+    credentials::SourceCredentials,
+    imap::{ImapSettings, MigrationLogin, Security},
+};
 
 /// A migration source: a server or a set of files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -54,69 +55,6 @@ pub enum MigrationSource {
         /// The location of the files. The source's password is used as the secret for the location.
         place: StorageLocation,
     },
-}
-
-/// The transport security of the connection to an IMAP server.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(as = MigrationSecurity)]
-pub enum Security {
-    /// Implicit TLS.
-    #[default]
-    Tls,
-    /// Mandatory STARTTLS. No credentials are sent without it.
-    Starttls,
-    /// No encryption. Passwords and mail can be read in transit.
-    None,
-}
-
-/// How to sign in to the mailboxes of an IMAP server.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(tag = "by", rename_all = "snake_case")]
-#[schema(as = MigrationSignOn)]
-pub enum MigrationLogin {
-    /// With each user's own password.
-    #[default]
-    Own,
-    /// As an administrator who acts on behalf of each user (SASL PLAIN). Dovecot, Zimbra and Cyrus
-    /// support this.
-    Administrator {
-        /// The administrator's user name.
-        name: String,
-    },
-    /// As a Dovecot master user: `user*master`.
-    Master {
-        /// The name of the master user.
-        name: String,
-        /// The separator between the two names, usually `*`.
-        separator: String,
-    },
-    /// As an Exchange account with full access to the mailboxes: `DOMAIN/administrator/user`.
-    Exchange {
-        /// The account name, as `DOMAIN/administrator`.
-        name: String,
-    },
-    /// With the master password of Kerio Connect.
-    Kerio,
-    /// With the client secret of an application that is registered in Microsoft 365.
-    Microsoft {
-        /// The tenant ID.
-        tenant: String,
-        /// The application (client) ID.
-        client: String,
-    },
-}
-
-/// The user for whom a source is opened, with the available credentials.
-pub(crate) struct SourceCredentials<'a> {
-    /// The user name on the source server.
-    pub login: &'a str,
-    pub user_password: Option<&'a str>,
-    pub administrator_password: Option<&'a str>,
-    /// A directory on this node for unpacking files.
-    pub scratch: &'a Path,
-    /// The source user names of all users of the migration. Only file sources need them.
-    pub all_logins: &'a [String],
 }
 
 impl MigrationSource {

@@ -28,11 +28,8 @@ use posthouse_store::{
 use uuid::Uuid;
 
 use crate::{
-    MigrationJob, MigrationProgress, MigrationReport, Migrations,
-    ledger::LedgerStore,
-    run::{MigrationRun, OpenedSource},
-    target::TargetMailbox,
-    throttle::Throttle,
+    MigrationJob, MigrationProgress, MigrationReport, Migrations, context::MigrationRun,
+    ledger::LedgerStore, run::OpenedSource, target::TargetMailbox, throttle::Throttle,
     tracker::ProgressTracker,
 };
 

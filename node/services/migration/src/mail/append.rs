@@ -14,8 +14,8 @@ use uuid::Uuid;
 use super::{FolderSync, MailImporter, store_flags};
 use crate::{
     MigrationAmount,
+    context::MigrationRun,
     ledger::{AppendIntent, ImportedMessage, Ledger, LedgerRecord, ShortHash, hash, shorten},
-    run::MigrationRun,
     target::{RemainingQuota, RunError, split_refusal, unexpected_response},
     tracker::{describe_item, display_name},
 };
@@ -155,7 +155,19 @@ impl MailImporter<'_> {
             }
         }
         self.sync_moves(sync, moved).await?;
-        let mut remaining = vec![new.as_slice()];
+        self.append_or_bisect(sync, &new).await?;
+        tracker.add_processed(sync.folder, entries);
+        self.ledger.flush_if_full().await
+    }
+
+    /// Appends the messages. A batch that the store rejects is bisected, so that only the offending
+    /// messages fail.
+    async fn append_or_bisect(
+        &mut self,
+        sync: &FolderSync<'_>,
+        new: &[PreparedMessage<'_>],
+    ) -> Result<(), RunError> {
+        let mut remaining = vec![new];
         while let Some(batch) = remaining.pop() {
             match (split_refusal(self.append(sync, batch).await)?, batch) {
                 (Ok(()), _) => {}
@@ -172,8 +184,7 @@ impl MailImporter<'_> {
                 }
             }
         }
-        tracker.add_processed(sync.folder, entries);
-        self.ledger.flush_if_full().await
+        Ok(())
     }
 
     /// Writes the intent to the ledger, and then appends the messages. The outcome is written with

@@ -8,8 +8,8 @@ use posthouse_store::{FlagChange, Flags, FolderId, Request, Response, Uid, UidSe
 
 use super::{FolderSync, MailImporter, MissingMessage, store_flags};
 use crate::{
+    context::SMALL_DELETION_LIMIT,
     ledger::{ImportedMessage, LedgerRecord, ShortHash, shorten},
-    run::SMALL_DELETION_LIMIT,
     target::{RunError, split_refusal},
 };
 

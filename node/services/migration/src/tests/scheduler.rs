@@ -13,7 +13,7 @@ use super::*;
 use crate::{
     MigrationActivity, MigrationError, MigrationLogin, MigrationScheduler, MigrationSettings,
     MigrationSource, MigrationStage, MigrationState, MigrationUser, NewMigrationUser, Security,
-    imap::ImapSettings, source::SourceCredentials,
+    credentials::SourceCredentials, imap::ImapSettings,
 };
 
 const PASSWORD: &str = "canary-1";
