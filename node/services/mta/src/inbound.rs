@@ -1,6 +1,7 @@
 //! Inbound mail: checks senders and recipients, and takes responsibility for messages.
 
 mod commit;
+mod delivery_plan;
 mod diagnostics;
 mod dns_records;
 mod etrn;
@@ -8,13 +9,14 @@ mod events;
 pub(crate) mod filter;
 mod harvest;
 mod invitation_limits;
+mod mail;
 mod networks;
 mod pipeline;
-mod plan;
 mod postmaster;
 mod provenance;
 mod recipient;
 mod restrictions;
+mod routing;
 mod send_as;
 mod split_domain;
 mod submit;
@@ -33,11 +35,11 @@ use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
 use filter::FilterState;
 use harvest::HarvestGuard;
 
+pub use delivery_plan::MAX_TARGETS;
 pub use diagnostics::ConnectionTest;
 pub use dns_records::{DnsRecord, RecordState, mta_sts_id};
 pub use harvest::MAX_UNKNOWN_RECIPIENTS;
 pub use pipeline::Accepted;
-pub use plan::MAX_TARGETS;
 pub use restrictions::SenderKind;
 
 /// The default timeout for all filtering of a message. Real senders give up long before the RFC

@@ -6,10 +6,10 @@
 
 mod active;
 mod bounce;
-mod candidates;
 mod client;
 mod clock_skew;
 pub(crate) mod dane;
+mod delivery_id;
 mod describe;
 mod destinations;
 mod dispatch;
@@ -20,6 +20,8 @@ mod imip;
 mod in_flight;
 mod local_delivery;
 pub(crate) mod mta_sts;
+mod mx_lookup;
+mod opportunistic_starttls;
 mod probe;
 mod recipient_status;
 mod relay;
@@ -28,7 +30,7 @@ mod retry;
 mod sent_copy;
 mod sieve;
 mod spool_update;
-mod tls_failures;
+mod tls_policy;
 mod transaction;
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
@@ -52,7 +54,7 @@ use destinations::Destinations;
 use dkim::SignerCache;
 use in_flight::{EntryId, InFlight};
 use mta_sts::StsCache;
-use tls_failures::HandshakeFailures;
+use opportunistic_starttls::HandshakeFailures;
 
 pub use describe::{RecipientDescription, SpoolDescription, describe};
 pub use dkim::dkim_secret_name;

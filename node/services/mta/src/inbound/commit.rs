@@ -17,8 +17,8 @@ use posthouse_store::{
 
 use super::{
     Mta,
-    pipeline::InboundMail,
-    plan::{DeliveryPlan, MAX_TARGETS, MailboxRecipient},
+    delivery_plan::{DeliveryPlan, MAX_TARGETS, MailboxRecipient},
+    mail::InboundMail,
     provenance::provenance,
     recipient::store_error_reply,
 };

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use posthouse_mime::{Header, decode_words};
 use posthouse_smtp_proto::{Rejection, Reply};
 
-use super::{Mta, pipeline::InboundMail};
+use super::{Mta, mail::InboundMail};
 use crate::{
     folder_selector::FolderSelector,
     message::log_id,

@@ -30,7 +30,7 @@ use tokio::{
 };
 use uuid::Uuid;
 
-use super::{Mta, networks::is_internal, pipeline::InboundMail, recipient::is_report_address};
+use super::{Mta, mail::InboundMail, networks::is_internal, recipient::is_report_address};
 use crate::{
     folder_selector::MAX_AUTHORS,
     message::log_id,

@@ -1,10 +1,8 @@
 //! The inbound pipeline: the steps between the end of a message and the reply to its client.
 
-use posthouse_filter::verdict::Verdict;
 use posthouse_smtp_proto::{Rejection, Reply};
-use posthouse_store::{DeliveryId, MailboxId, SharedMailboxAuditEntry};
 
-use super::{Mta, plan::DeliveryPlan, submit::SubmissionState};
+use super::{Mta, mail::InboundMail};
 use crate::{
     message::log_id,
     transaction::{AuthenticatedUser, Peer, Transaction},
@@ -16,50 +14,6 @@ pub struct Accepted {
     pub reply: Reply,
     /// The id of the message in the log and in message tracking.
     pub id: String,
-}
-
-/// A message in the pipeline, with the results of the steps that it has passed.
-pub(super) struct InboundMail<'a> {
-    pub(super) peer: &'a Peer,
-    pub(super) user: Option<&'a AuthenticatedUser>,
-    pub(super) transaction: Transaction,
-    /// The state of a submission that arrives through [`posthouse_store::SubmissionService`].
-    pub(super) submission: Option<&'a mut SubmissionState>,
-    /// The size of the message as it was received, in bytes.
-    pub(super) size: usize,
-    pub(super) plan: DeliveryPlan,
-    pub(super) delivery: DeliveryId,
-    /// The recipients outside the local domains.
-    pub(super) external: Vec<String>,
-    /// Identifies a user's outbound message to the rate limiter. It is taken before the filter adds
-    /// header fields.
-    pub(super) fingerprint: Option<u64>,
-    pub(super) verdict: Option<Verdict>,
-    /// The entry for the audit log of a shared mailbox in whose name the user sends.
-    pub(super) audit_entry: Option<(MailboxId, SharedMailboxAuditEntry)>,
-}
-
-impl<'a> InboundMail<'a> {
-    pub(super) fn new(
-        peer: &'a Peer,
-        user: Option<&'a AuthenticatedUser>,
-        transaction: Transaction,
-        submission: Option<&'a mut SubmissionState>,
-    ) -> Self {
-        Self {
-            peer,
-            user,
-            size: transaction.message.len(),
-            transaction,
-            submission,
-            plan: DeliveryPlan::default(),
-            delivery: DeliveryId(0),
-            external: Vec::new(),
-            fingerprint: None,
-            verdict: None,
-            audit_entry: None,
-        }
-    }
 }
 
 impl Mta {

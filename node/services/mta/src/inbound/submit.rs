@@ -14,11 +14,16 @@ use posthouse_smtp_proto::{
     Reply, encode_xtext,
 };
 use posthouse_store::{
-    DeliveryId, EnvelopeAddress, MailboxId, Refusal, Request, Response, Stores, Submission,
-    SubmissionChange, SubmissionError, SubmissionOptions, SubmissionRequest, SubmissionService,
+    EnvelopeAddress, Refusal, Request, Response, Stores, Submission, SubmissionChange,
+    SubmissionError, SubmissionRequest, SubmissionService,
 };
 
-use super::{Mta, pipeline::InboundMail, recipient::store_error_reply, restrictions::SenderKind};
+use super::{
+    Mta,
+    mail::{InboundMail, SubmissionState},
+    recipient::store_error_reply,
+    restrictions::SenderKind,
+};
 use crate::{
     message::date_time,
     tracking::TrackingEvent,
@@ -27,32 +32,6 @@ use crate::{
 
 /// A message that is held for longer than this many milliseconds gets its release time as its Date.
 const REDATE_THRESHOLD_MS: u64 = 60_000;
-
-/// The extra input and the result of a submission that does not use SMTP.
-pub(super) struct SubmissionState {
-    pub(super) options: SubmissionOptions,
-    /// The mailbox that already has the message in its Sent folder and needs no copy.
-    pub(super) filed_in: Option<MailboxId>,
-    /// The time to write into the message, if it is not the current time.
-    pub(super) date_override: Option<Timestamp>,
-    stored: Option<Submission>,
-}
-
-impl SubmissionState {
-    /// Returns whether this delivery was released immediately, as opposed to being held or being a
-    /// duplicate of an earlier submission.
-    pub(super) fn was_sent_now(&self, delivery: DeliveryId) -> bool {
-        self.options.hold_until.is_none()
-            && self.stored.as_ref().is_some_and(|one| one.id == delivery)
-    }
-
-    /// Returns the tracking detail for a held message.
-    pub(super) fn hold_detail(&self) -> Option<String> {
-        self.options
-            .hold_until
-            .map(|until| format!("its sender has it held until {}", date_time(until)))
-    }
-}
 
 impl SubmissionService for Mta {
     fn submit(

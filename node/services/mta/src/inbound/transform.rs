@@ -3,7 +3,7 @@
 use posthouse_directory::AccountId;
 use posthouse_smtp_proto::{Rejection, Reply};
 
-use super::{Mta, pipeline::InboundMail};
+use super::{Mta, mail::InboundMail};
 use crate::{
     message::{
         DEVICE_FIELD, ReceivedField, complete_submission, has_long_line, log_id, with_trace,

@@ -22,7 +22,7 @@ use super::{
     QueueContext,
     bounce::EntryUpdate,
     client::DATA_END_TIMEOUT,
-    local_delivery::delivery,
+    delivery_id::delivery,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 use crate::{

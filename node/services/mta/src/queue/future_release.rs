@@ -8,10 +8,7 @@ use posthouse_store::{
     Submission, SubmissionChange, SubmissionQuery,
 };
 
-use super::{
-    QueueContext,
-    local_delivery::{STORE_TIMEOUT, derive_id},
-};
+use super::{QueueContext, delivery_id::derive_id, local_delivery::STORE_TIMEOUT};
 use crate::{
     message::{build_notification, date_time},
     tracking::TrackingEvent,

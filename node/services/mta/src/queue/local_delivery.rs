@@ -22,6 +22,7 @@ use posthouse_store::{
 use super::{
     QueueContext,
     active::RecipientOutcomes,
+    delivery_id::{delivery, derive_id},
     imip::{BookingResult, Invitation, ItipContent},
     retry::{DeliveryFailure, DeliveryOutcome},
 };
@@ -334,11 +335,6 @@ fn delivered_to_address(recipient: &RelayRecipient) -> Option<String> {
     }
 }
 
-/// Returns the delivery id of an entry.
-pub(super) fn delivery(store: GroupId, entry: &SpoolEntry) -> DeliveryId {
-    entry.delivery.unwrap_or_else(|| derive_id(&format!("{} {}", store.0, entry.id.0)))
-}
-
 fn store_unavailable(text: String) -> DeliveryOutcome {
     DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", text))
 }
@@ -350,25 +346,5 @@ pub(super) fn store_error_outcome(error: &StoreError) -> DeliveryOutcome {
             DeliveryOutcome::StoreUnavailable(failure)
         }
         StoreError::Storage(_) | StoreError::Damaged(_) => DeliveryOutcome::Deferred(failure),
-    }
-}
-
-/// Derives a delivery id from `text` with 128-bit FNV-1a, which is stable across restarts.
-pub(super) fn derive_id(text: &str) -> DeliveryId {
-    const PRIME: u128 = 0x0000_0000_0100_0000_0000_0000_0000_013b;
-    const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
-    DeliveryId(text.bytes().fold(BASIS, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(PRIME)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn derived_ids_are_deterministic() {
-        assert_eq!(derive_id("1 7"), derive_id("1 7"));
-        for other in ["1 8", "2 7", "17", ""] {
-            assert_ne!(derive_id("1 7"), derive_id(other));
-        }
     }
 }

@@ -1,19 +1,16 @@
 //! One delivery attempt to the mail hosts of a domain.
 
-use std::sync::Arc;
-
-use posthouse_directory::{RelayDkim, RelayTls};
+use posthouse_directory::RelayDkim;
 use posthouse_filter::auth_results;
-use posthouse_net::dns::NextHops;
 
 use super::{
     QueueContext,
-    candidates::{Candidate, Candidates},
     client::{ClientError, SmtpClient},
-    dane::DaneResult,
+    mx_lookup::{Candidate, Candidates},
     recipient_status::RecipientStatuses,
     relay::RelayTarget,
     retry::{DeliveryFailure, DeliveryOutcome},
+    tls_policy::TlsPolicy,
     transaction::{DomainDelivery, run_transactions},
 };
 use crate::message::strip_delivery_fields;
@@ -47,16 +44,6 @@ impl FailureRank {
             _ => Self::Broken,
         }
     }
-}
-
-/// The TLS requirement for a connection.
-enum TlsPolicy {
-    /// TLS is used if it is available.
-    Opportunistic,
-    /// TLS is mandatory, and the certificate must verify with this configuration.
-    Verified(Arc<rustls::ClientConfig>),
-    /// Mail must not be sent to this host, at least for now.
-    Defer(DeliveryFailure),
 }
 
 /// The most informative failure so far. Among failures of equal rank, the last one is kept.
@@ -169,7 +156,7 @@ impl QueueContext {
         };
         let hosts = match &relay {
             Some(relay) => Ok(vec![relay.host.clone()]),
-            None => self.hosts(job.domain).await,
+            None => self.lookup_mx(job.domain).await,
         };
         let hosts = match hosts {
             Ok(hosts) => hosts,
@@ -220,7 +207,7 @@ impl QueueContext {
                         .await
                 }
                 None => match self.tls_policy(job.domain, &candidate.host).await {
-                    TlsPolicy::Opportunistic => self.connect(&candidate, job).await,
+                    TlsPolicy::Opportunistic => self.connect_opportunistic(&candidate, job).await,
                     TlsPolicy::Verified(tls) => self.connect_verified(&candidate, tls).await,
                     TlsPolicy::Defer(failure) => {
                         attempt.tried += 1;
@@ -287,103 +274,6 @@ impl QueueContext {
             self.destinations.mark_dead(domain, self.env.clock.monotonic(), &cause.1);
         }
         DeliveryOutcome::Deferred(cause.1)
-    }
-
-    /// Returns the TLS policy for a host of `domain`. DANE takes precedence over MTA-STS
-    /// (RFC 8461 §2).
-    async fn tls_policy(&self, domain: &str, host: &str) -> TlsPolicy {
-        let now = self.env.clock.monotonic();
-        let server = self.resolver.first_address();
-        match self.dane.lookup(server, (domain, host), now).await {
-            DaneResult::Required(tls) => return TlsPolicy::Verified(tls),
-            DaneResult::TempError(text) => {
-                let text = format!("{host}: DNS does not say now by which key it is known: {text}");
-                return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
-            }
-            DaneResult::NotApplicable => {}
-        }
-        let Some(policy) = self.policy(domain).await.filter(|policy| policy.enforce) else {
-            return TlsPolicy::Opportunistic;
-        };
-        if !policy.allows(host) {
-            let text =
-                format!("the policy of {domain} (MTA-STS) does not name its mail host {host}");
-            return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
-        }
-        match self.sts.tls() {
-            Ok(tls) => TlsPolicy::Verified(tls),
-            Err(text) => TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text)),
-        }
-    }
-
-    /// Connects with mandatory TLS and certificate verification.
-    async fn connect_verified(
-        &self,
-        to: &Candidate,
-        tls: Arc<rustls::ClientConfig>,
-    ) -> Result<SmtpClient, ClientError> {
-        let relay = RelayTarget {
-            host: to.host.to_string(),
-            port: to.address.port(),
-            tls_mode: RelayTls::StartTls,
-            tls,
-            credentials: None,
-            dkim: RelayDkim::Both,
-            transcript: None,
-        };
-        SmtpClient::connect_relay(to.address, &self.host, &relay, &self.stop).await
-    }
-
-    async fn hosts(&self, domain: &str) -> Result<Vec<String>, DeliveryOutcome> {
-        if domain.starts_with('[') {
-            return Ok(vec![domain.to_owned()]);
-        }
-        let failed = |status: &str, text: &str| {
-            Err(DeliveryOutcome::Failed(DeliveryFailure::local(status, text)))
-        };
-        match self.resolver.next_hops(domain, &self.host).await {
-            NextHops::Hosts(hosts) => Ok(hosts),
-            NextHops::NullMx => failed("5.1.10", "the domain takes no mail (null MX)"),
-            NextHops::NoDomain => {
-                failed("5.1.2", "there is no such domain, or it has no mail host")
-            }
-            NextHops::Loop => failed("5.4.6", "mail for this domain comes back to this host"),
-            NextHops::Unavailable(text) => {
-                let text = format!("DNS has no answer for the domain at the moment: {text}");
-                Err(DeliveryOutcome::Deferred(DeliveryFailure::local("4.4.3", text)))
-            }
-        }
-    }
-
-    /// Connects with opportunistic TLS. Falls back to plaintext if the host refuses STARTTLS, or if
-    /// handshakes with it have been failing since an earlier attempt.
-    async fn connect(
-        &self,
-        to: &Candidate,
-        job: &DomainDelivery<'_>,
-    ) -> Result<SmtpClient, ClientError> {
-        let connect = |tls| SmtpClient::connect(to.address, &to.host, &self.host, tls, &self.stop);
-        let reason = match connect(Some(self.tls.clone())).await {
-            Err(ClientError::StartTlsRefused(reason)) => reason,
-            Err(ClientError::Handshake(reason)) => {
-                let is_persistent =
-                    self.handshakes.record_failure(&to.host, self.env.clock.monotonic());
-                if !is_persistent || job.states.iter().any(|state| state.attempts == 0) {
-                    return Err(ClientError::Handshake(reason));
-                }
-                reason
-            }
-            Ok(client) => {
-                if client.tls.is_some() {
-                    self.handshakes.record_success(&to.host);
-                }
-                return Ok(client);
-            }
-            error => return error,
-        };
-        let Candidate { host, address } = to;
-        tracing::warn!(target: "warning", %host, %address, ?reason, "STARTTLS failed, sending in clear");
-        connect(None).await
     }
 }
 

@@ -9,7 +9,8 @@ use posthouse_store::{
 
 use super::{
     QueueContext,
-    local_delivery::{STORE_TIMEOUT, derive_id, store_error_outcome},
+    delivery_id::derive_id,
+    local_delivery::{STORE_TIMEOUT, store_error_outcome},
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 

@@ -26,7 +26,7 @@ use posthouse_store::{
 };
 use uuid::Uuid;
 
-use super::{QueueContext, dkim::is_locally_submitted, local_delivery::derive_id};
+use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
     folder_selector::FolderSelector,
     mailboxes::create_mailboxes,

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::queue::{
     QueueContext,
-    local_delivery::derive_id,
+    delivery_id::derive_id,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 

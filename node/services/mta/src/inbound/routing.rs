@@ -2,15 +2,15 @@
 
 use std::{
     cell::LazyCell,
-    collections::{BTreeMap, BTreeSet, HashSet},
+    collections::{BTreeMap, BTreeSet},
 };
 
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_mime::{Field, Header};
-use posthouse_smtp_proto::{Address, Rejection};
-use posthouse_store::{DeliveryId, LocalRecipient, MailboxId, RelayRecipient, Request};
+use posthouse_smtp_proto::Rejection;
+use posthouse_store::{DeliveryId, MailboxId, Request};
 
-use super::{Mta, pipeline::InboundMail, recipient::is_room};
+use super::{Mta, delivery_plan::DeliveryPlan, mail::InboundMail, recipient::is_room};
 use crate::{
     message::dedup_key,
     rate_limit::fingerprint,
@@ -18,103 +18,11 @@ use crate::{
     transaction::{Recipient, Transaction},
 };
 
-/// Maximum number of mailboxes and remote addresses of one message after groups and aliases are
-/// expanded.
-pub const MAX_TARGETS: usize = 20_000;
 /// Below this level, nodes do not know that `Delivered-To` applies to only some of the mailboxes.
 const MIN_LEVEL_DELIVERED_TO: u32 = 7;
 /// How often a message may have passed through this cluster and still be sent out again by an alias
 /// or a forward. One return occurs when a remote recipient sends it back. More indicate a loop.
 const MAX_RETURNS: usize = 2;
-
-/// The envelope recipient through which a mailbox was reached.
-#[derive(Clone, Debug)]
-pub(super) struct MailboxRecipient {
-    pub(super) address: String,
-    pub(super) notify: u8,
-    /// The `Delivered-To` value for this mailbox.
-    pub(super) delivered_to: Option<String>,
-}
-
-/// The destinations of a message.
-#[derive(Clone, Debug, Default)]
-pub(super) struct DeliveryPlan {
-    pub(super) local: BTreeMap<MailboxId, MailboxRecipient>,
-    pub(super) relay: Vec<RelayRecipient>,
-    pub(super) relayed: HashSet<String>,
-    /// The message has calendar content, which the queue applies to calendars at delivery.
-    pub(super) is_meeting: bool,
-    /// The `Delivered-To` value of the shared copy. A mailbox that needs a different value gets its
-    /// own copy through the spool.
-    pub(super) delivered_to: Option<String>,
-}
-
-impl DeliveryPlan {
-    pub(super) fn relay(&mut self, recipient: RelayRecipient) {
-        if self.relayed.insert(recipient.address.clone()) {
-            self.relay.push(recipient);
-        }
-    }
-
-    /// Builds the plan. `old_address` returns the address of a user whose copy goes to the old
-    /// server.
-    fn from_transaction(
-        transaction: &Transaction,
-        old_address: impl Fn(AccountId, &Address) -> Option<String>,
-    ) -> Self {
-        let mut plan = Self::default();
-        for recipient in &transaction.recipients {
-            if plan.len() > MAX_TARGETS {
-                return plan;
-            }
-            let relay = |address: String| RelayRecipient {
-                original: recipient.original.clone().or_else(|| {
-                    let given = recipient.address.to_string();
-                    (given != address && given.is_ascii()).then(|| format!("rfc822;{given}"))
-                }),
-                address,
-                notify: recipient.notify,
-            };
-            let alone = recipient.targets.len() == 1;
-            for target in &recipient.targets {
-                if let DeliveryTarget::Mailbox(account) = target
-                    && let Some(address) = old_address(*account, &recipient.address)
-                {
-                    plan.relay(relay(address));
-                    continue;
-                }
-                match target {
-                    // A success DSN is required, and the queue delivers the message and issues the
-                    // DSN atomically.
-                    DeliveryTarget::Mailbox(_)
-                        if alone && recipient.notify & NOTIFY_SUCCESS != 0 =>
-                    {
-                        plan.relay(relay(recipient.address.to_string()));
-                    }
-                    DeliveryTarget::Mailbox(account) => {
-                        let (address, notify) = (recipient.address.to_string(), recipient.notify);
-                        let rcpt = MailboxRecipient { address, notify, delivered_to: None };
-                        plan.local.entry(MailboxId(account.0)).or_insert(rcpt);
-                    }
-                    DeliveryTarget::Remote(address) => plan.relay(relay(address.clone())),
-                }
-            }
-        }
-        plan
-    }
-
-    pub(super) fn local(&self) -> Vec<LocalRecipient> {
-        let recipient = |(mailbox, rcpt): (&MailboxId, &MailboxRecipient)| LocalRecipient {
-            mailbox: *mailbox,
-            address: rcpt.address.clone(),
-        };
-        self.local.iter().map(recipient).collect()
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.local.len() + self.relay.len()
-    }
-}
 
 impl Mta {
     /// Applies the recipients' restrictions to the transaction and plans its delivery.

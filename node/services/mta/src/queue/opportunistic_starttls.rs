@@ -1,9 +1,16 @@
-//! Tracks hosts whose TLS handshakes fail. A single failure means little, so the fallback to
-//! plaintext is left to a later attempt.
+//! Opportunistic STARTTLS (RFC 3207, RFC 7435) for outbound mail. A single failed handshake means
+//! little, so failures are tracked per host and the fallback to plaintext is left to a later attempt.
 
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
+
+use super::{
+    QueueContext,
+    client::{ClientError, SmtpClient},
+    mx_lookup::Candidate,
+    transaction::DomainDelivery,
+};
 
 /// How long handshakes must have been failing before plaintext is used. This is shorter than the
 /// first retry delay.
@@ -14,6 +21,39 @@ const FAILURE_TTL: Duration = Duration::from_secs(6 * 3600);
 /// The number of tracked hosts at which old ones are evicted.
 const MAX_HOSTS: usize = 10_000;
 
+impl QueueContext {
+    /// Connects with opportunistic TLS. Falls back to plaintext if the host refuses STARTTLS, or if
+    /// handshakes with it have been failing since an earlier attempt.
+    pub(super) async fn connect_opportunistic(
+        &self,
+        to: &Candidate,
+        job: &DomainDelivery<'_>,
+    ) -> Result<SmtpClient, ClientError> {
+        let connect = |tls| SmtpClient::connect(to.address, &to.host, &self.host, tls, &self.stop);
+        let reason = match connect(Some(self.tls.clone())).await {
+            Err(ClientError::StartTlsRefused(reason)) => reason,
+            Err(ClientError::Handshake(reason)) => {
+                let is_persistent =
+                    self.handshakes.record_failure(&to.host, self.env.clock.monotonic());
+                if !is_persistent || job.states.iter().any(|state| state.attempts == 0) {
+                    return Err(ClientError::Handshake(reason));
+                }
+                reason
+            }
+            Ok(client) => {
+                if client.tls.is_some() {
+                    self.handshakes.record_success(&to.host);
+                }
+                return Ok(client);
+            }
+            error => return error,
+        };
+        let Candidate { host, address } = to;
+        tracing::warn!(target: "warning", %host, %address, ?reason, "STARTTLS failed, sending in clear");
+        connect(None).await
+    }
+}
+
 /// The monotonic times of the first and last handshake failure for each host.
 #[derive(Default)]
 pub(super) struct HandshakeFailures(Mutex<HashMap<String, (Duration, Duration)>>);
@@ -21,7 +61,7 @@ pub(super) struct HandshakeFailures(Mutex<HashMap<String, (Duration, Duration)>>
 impl HandshakeFailures {
     /// Records a failed handshake and returns whether the failures have persisted long enough for
     /// the fallback.
-    pub(super) fn record_failure(&self, host: &str, now: Duration) -> bool {
+    fn record_failure(&self, host: &str, now: Duration) -> bool {
         let mut hosts = self.0.lock();
         let fresh = |last: Duration| now.saturating_sub(last) < FAILURE_TTL;
         if hosts.len() >= MAX_HOSTS {
@@ -38,7 +78,7 @@ impl HandshakeFailures {
         now.saturating_sub(*first) >= FALLBACK_AFTER
     }
 
-    pub(super) fn record_success(&self, host: &str) {
+    fn record_success(&self, host: &str) {
         self.0.lock().remove(host);
     }
 }

@@ -1,4 +1,5 @@
-//! Iterates over the addresses of a domain's mail hosts in the order in which they are tried.
+//! MX lookup (RFC 5321 §5.1) with null MX (RFC 7505): finds the mail hosts of a domain, and
+//! iterates over their addresses in the order in which they are tried.
 
 use std::{
     collections::VecDeque,
@@ -7,9 +8,37 @@ use std::{
 };
 
 use posthouse_directory::key;
+use posthouse_net::dns::NextHops;
 use posthouse_smtp_proto::Address;
 
-use super::QueueContext;
+use super::{
+    QueueContext,
+    retry::{DeliveryFailure, DeliveryOutcome},
+};
+
+impl QueueContext {
+    /// Returns the mail hosts of a domain in order of preference, or the result for its recipients.
+    pub(super) async fn lookup_mx(&self, domain: &str) -> Result<Vec<String>, DeliveryOutcome> {
+        if domain.starts_with('[') {
+            return Ok(vec![domain.to_owned()]);
+        }
+        let failed = |status: &str, text: &str| {
+            Err(DeliveryOutcome::Failed(DeliveryFailure::local(status, text)))
+        };
+        match self.resolver.next_hops(domain, &self.host).await {
+            NextHops::Hosts(hosts) => Ok(hosts),
+            NextHops::NullMx => failed("5.1.10", "the domain takes no mail (null MX)"),
+            NextHops::NoDomain => {
+                failed("5.1.2", "there is no such domain, or it has no mail host")
+            }
+            NextHops::Loop => failed("5.4.6", "mail for this domain comes back to this host"),
+            NextHops::Unavailable(text) => {
+                let text = format!("DNS has no answer for the domain at the moment: {text}");
+                Err(DeliveryOutcome::Deferred(DeliveryFailure::local("4.4.3", text)))
+            }
+        }
+    }
+}
 
 /// One address of a host.
 #[derive(Clone, Debug)]

@@ -1,0 +1,83 @@
+//! The state of a message while it passes through the inbound pipeline.
+
+use posthouse_cluster::Timestamp;
+use posthouse_filter::verdict::Verdict;
+use posthouse_store::{
+    DeliveryId, MailboxId, SharedMailboxAuditEntry, Submission, SubmissionOptions,
+};
+
+use super::delivery_plan::DeliveryPlan;
+use crate::{
+    message::date_time,
+    transaction::{AuthenticatedUser, Peer, Transaction},
+};
+
+/// A message in the pipeline, with the results of the steps that it has passed.
+pub(super) struct InboundMail<'a> {
+    pub(super) peer: &'a Peer,
+    pub(super) user: Option<&'a AuthenticatedUser>,
+    pub(super) transaction: Transaction,
+    /// The state of a submission that arrives through [`posthouse_store::SubmissionService`].
+    pub(super) submission: Option<&'a mut SubmissionState>,
+    /// The size of the message as it was received, in bytes.
+    pub(super) size: usize,
+    pub(super) plan: DeliveryPlan,
+    pub(super) delivery: DeliveryId,
+    /// The recipients outside the local domains.
+    pub(super) external: Vec<String>,
+    /// Identifies a user's outbound message to the rate limiter. It is taken before the filter adds
+    /// header fields.
+    pub(super) fingerprint: Option<u64>,
+    pub(super) verdict: Option<Verdict>,
+    /// The entry for the audit log of a shared mailbox in whose name the user sends.
+    pub(super) audit_entry: Option<(MailboxId, SharedMailboxAuditEntry)>,
+}
+
+impl<'a> InboundMail<'a> {
+    pub(super) fn new(
+        peer: &'a Peer,
+        user: Option<&'a AuthenticatedUser>,
+        transaction: Transaction,
+        submission: Option<&'a mut SubmissionState>,
+    ) -> Self {
+        Self {
+            peer,
+            user,
+            size: transaction.message.len(),
+            transaction,
+            submission,
+            plan: DeliveryPlan::default(),
+            delivery: DeliveryId(0),
+            external: Vec::new(),
+            fingerprint: None,
+            verdict: None,
+            audit_entry: None,
+        }
+    }
+}
+
+/// The extra input and the result of a submission that does not use SMTP.
+pub(super) struct SubmissionState {
+    pub(super) options: SubmissionOptions,
+    /// The mailbox that already has the message in its Sent folder and needs no copy.
+    pub(super) filed_in: Option<MailboxId>,
+    /// The time to write into the message, if it is not the current time.
+    pub(super) date_override: Option<Timestamp>,
+    pub(super) stored: Option<Submission>,
+}
+
+impl SubmissionState {
+    /// Returns whether this delivery was released immediately, as opposed to being held or being a
+    /// duplicate of an earlier submission.
+    pub(super) fn was_sent_now(&self, delivery: DeliveryId) -> bool {
+        self.options.hold_until.is_none()
+            && self.stored.as_ref().is_some_and(|one| one.id == delivery)
+    }
+
+    /// Returns the tracking detail for a held message.
+    pub(super) fn hold_detail(&self) -> Option<String> {
+        self.options
+            .hold_until
+            .map(|until| format!("its sender has it held until {}", date_time(until)))
+    }
+}
