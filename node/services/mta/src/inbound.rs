@@ -36,7 +36,6 @@ use filter::FilterState;
 use harvest::HarvestGuard;
 
 pub use delivery_plan::MAX_TARGETS;
-pub use diagnostics::ConnectionTest;
 pub use dns_records::{DnsRecord, RecordState, mta_sts_id};
 pub use harvest::MAX_UNKNOWN_RECIPIENTS;
 pub use pipeline::Accepted;

@@ -18,11 +18,11 @@ pub mod tracking;
 mod transaction;
 
 pub use inbound::{
-    Accepted, ConnectionTest, DnsRecord, FILTER_TIMEOUT, MAX_TARGETS, MAX_UNKNOWN_RECIPIENTS, Mta,
-    RecordState, SenderKind, mta_sts_id,
+    Accepted, DnsRecord, FILTER_TIMEOUT, MAX_TARGETS, MAX_UNKNOWN_RECIPIENTS, Mta, RecordState,
+    SenderKind, mta_sts_id,
 };
 pub use queue::{
-    HttpClient, QueueContext, RecipientDescription, SRS_SECRET, SpoolDescription, describe,
-    dkim_secret_name, run_queue,
+    ConnectionTest, HttpClient, QueueContext, RecipientDescription, SRS_SECRET, SpoolDescription,
+    describe, dkim_secret_name, run_queue,
 };
 pub use transaction::{AuthenticatedUser, Channel, EarlyRejection, Peer, Recipient, Transaction};

@@ -59,6 +59,7 @@ use opportunistic_starttls::HandshakeFailures;
 pub use describe::{RecipientDescription, SpoolDescription, describe};
 pub use dkim::dkim_secret_name;
 pub use http_client::HttpClient;
+pub use probe::ConnectionTest;
 pub(crate) use probe::{CalloutResult, Prober};
 pub use sieve::SRS_SECRET;
 pub(crate) use sieve::srs_key;

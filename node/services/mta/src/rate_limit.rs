@@ -15,7 +15,7 @@ use posthouse_filter::rules::sending_lock;
 use posthouse_smtp_proto::{Address, Rejection, Reply};
 use posthouse_store::{DeliveryId, Envelope, MailboxId, Message, RelayRecipient, Request, Stores};
 
-use crate::message::build_notification;
+use crate::message::Notification;
 
 /// The number of slices into which a limit is divided.
 const SLICES: u64 = 20;
@@ -286,12 +286,8 @@ impl OutboundLimiter {
         let postmaster = Address::postmaster(&self.directory.cluster_name()).to_string();
         let (id, own) = (self.env.random.u128(), self.address(account));
         let to = own.as_ref().unwrap_or(&postmaster);
-        let message = build_notification(
-            (&self.host, id, self.env.clock.now()),
-            (&postmaster, to),
-            subject,
-            text,
-        );
+        let (host, at) = (&self.host, self.env.clock.now());
+        let message = Notification { host, id, at, from: &postmaster, to, subject, text }.build();
         let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
         let request = Request::DeliverOnce {
             delivery: DeliveryId(id),

@@ -4,16 +4,7 @@ use posthouse_directory::{EtrnServer, Relay};
 use posthouse_filter::scan::ScannerAddress;
 
 use super::Mta;
-use crate::queue::Prober;
-
-/// The result of a test session with another server.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ConnectionTest {
-    /// The session transcript, without passwords.
-    pub transcript: Vec<String>,
-    /// The reason for the failure, or empty on success.
-    pub problem: String,
-}
+use crate::queue::{ConnectionTest, Prober};
 
 impl Mta {
     /// Authenticates to a relay host and checks whether it accepts the sender and recipient. No
@@ -21,16 +12,14 @@ impl Mta {
     pub async fn test_relay(&self, relay: Relay, sender: &str, recipient: &str) -> ConnectionTest {
         let Some(resolver) = &self.resolver else { return ConnectionTest::default() };
         let prober = Prober { resolver, auth: &self.auth, host: &self.host };
-        let (transcript, outcome) = prober.test_relay(relay, (sender, recipient)).await;
-        ConnectionTest { transcript, problem: outcome.err().unwrap_or_default() }
+        prober.test_relay(relay, sender, recipient).await
     }
 
     /// Sends ETRN to another server to request its queued mail for local domains.
     pub async fn poll_etrn(&self, poll: EtrnServer) -> ConnectionTest {
         let Some(resolver) = &self.resolver else { return ConnectionTest::default() };
         let prober = Prober { resolver, auth: &self.auth, host: &self.host };
-        let (transcript, outcome) = prober.send_etrn(poll.server, &poll.domains).await;
-        ConnectionTest { transcript, problem: outcome.err().unwrap_or_default() }
+        prober.send_etrn(poll.server, &poll.domains).await
     }
 
     /// Returns one sentence for each filter component that is currently failing.

@@ -85,6 +85,172 @@ impl ExpectedRecord<'_> {
     }
 }
 
+/// The DNS zone of a mail domain, with the hosts to which its records must point.
+struct DomainZone<'a> {
+    resolver: &'a Resolver,
+    name: &'a str,
+    hosts: &'a [String],
+}
+
+impl<'a> DomainZone<'a> {
+    fn expect(
+        &self,
+        name: String,
+        kind: &'static str,
+        value: String,
+        needed: bool,
+        text: &'a str,
+    ) -> ExpectedRecord<'a> {
+        ExpectedRecord { resolver: self.resolver, name, kind, value, needed, text }
+    }
+
+    fn first_host(&self) -> &str {
+        self.hosts.first().map(String::as_str).unwrap_or_default()
+    }
+
+    async fn mx(&self) -> DnsRecord {
+        let hosts = self.hosts;
+        let is_ours = |found: &[String]| {
+            found.iter().any(|mx| hosts.iter().any(|host| mx.ends_with(&format!(" {host}"))))
+        };
+        let all: Vec<String> = hosts.iter().map(|host| format!("10 {host}")).collect();
+        let mx = self.expect(
+            self.name.to_owned(),
+            "MX",
+            all.join("\n"),
+            true,
+            "Where mail for this domain goes.",
+        );
+        let mut mx = mx.check(RecordType::MX, is_ours).await;
+        if mx.state == RecordState::Wrong {
+            mx.text = "Mail goes to another server. That is right only if it filters mail and passes it on to this one.".to_owned();
+        }
+        mx
+    }
+
+    /// Checks the records of the current DKIM keys and of their successors.
+    async fn dkim(&self, keys: Option<DkimKeys>) -> Vec<DnsRecord> {
+        let mut records = Vec::new();
+        let own = self.name;
+        let next = keys.as_ref().and_then(|keys| keys.next.clone());
+        for (keys, needed, text) in [
+            (
+                keys,
+                true,
+                "The key by which others check the signature of your mail. Nothing is signed before both are there.",
+            ),
+            (
+                next.map(|next| *next),
+                false,
+                "Your key is a year old, and this one follows it as soon as both of its records are there. Leave the old records for another week.",
+            ),
+        ] {
+            for record in keys.and_then(|keys| keys.records().ok()).into_iter().flatten() {
+                let value = strip_formatting(&record.value);
+                let name = format!("{}.{own}", record.name);
+                let is_match =
+                    |found: &[String]| found.iter().any(|one| strip_formatting(one) == value);
+                let key = self.expect(name, "TXT", record.value, needed, text);
+                records.push(key.check(RecordType::TXT, is_match).await);
+            }
+        }
+        records
+    }
+
+    async fn dmarc_and_tls_rpt(&self) -> Vec<DnsRecord> {
+        let mut records = Vec::new();
+        let own = self.name;
+        let starts = |start: &'static str| {
+            move |found: &[String]| {
+                found.iter().filter(|text| text.to_ascii_lowercase().starts_with(start)).count()
+                    == 1
+            }
+        };
+        let dmarc = self.expect(
+            format!("_dmarc.{own}"),
+            "TXT",
+            format!("v=DMARC1; p=none; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
+            true,
+            "What others do with mail that only pretends to be yours. Begin with p=none, and change it to p=quarantine when the reports name nobody but you.",
+        );
+        records.push(dmarc.check(RecordType::TXT, starts("v=dmarc1")).await);
+        let tls = self.expect(
+            format!("_smtp._tls.{own}"),
+            "TXT",
+            format!("v=TLSRPTv1; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
+            false,
+            "Others tell you when they cannot reach you by an encrypted connection.",
+        );
+        records.push(tls.check(RecordType::TXT, starts("v=tlsrptv1")).await);
+        records
+    }
+
+    async fn mta_sts(&self, id: &str) -> Vec<DnsRecord> {
+        let mut records = Vec::new();
+        let (own, first) = (self.name, self.first_host());
+        let sts = self.expect(
+            format!("_mta-sts.{own}"),
+            "TXT",
+            format!("v=STSv1; id={id}"),
+            false,
+            "Others send to you by encrypted connections only. It needs the next record as well, and that name in your certificate.",
+        );
+        records.push(
+            sts.check(RecordType::TXT, |found| found.iter().any(|text| text.contains(id))).await,
+        );
+        let host = self.expect(
+            format!("mta-sts.{own}"),
+            "CNAME",
+            first.to_owned(),
+            false,
+            "Where others read this rule. An A record is as good.",
+        );
+        records.push(host.check(RecordType::A, |found| !found.is_empty()).await);
+        records
+    }
+
+    /// Checks the records by which clients find the server.
+    async fn autodiscovery(&self) -> Vec<DnsRecord> {
+        let mut records = Vec::new();
+        let (own, hosts, first) = (self.name, self.hosts, self.first_host());
+        let mail = "Mail programs find the server by the address alone.";
+        let calendars = "So do programs with calendars and contacts.";
+        for (service, port, text) in [
+            ("_submissions", 465, mail),
+            ("_imaps", 993, mail),
+            ("_autodiscover", 443, mail),
+            ("_caldavs", 443, calendars),
+            ("_carddavs", 443, calendars),
+        ] {
+            let value = format!("0 1 {port} {first}");
+            let service = self.expect(format!("{service}._tcp.{own}"), "SRV", value, false, text);
+            let is_ours = |found: &[String]| {
+                found.iter().any(|one| hosts.iter().any(|host| one.ends_with(host.as_str())))
+            };
+            records.push(service.check(RecordType::SRV, is_ours).await);
+        }
+        for service in ["_caldavs", "_carddavs"] {
+            let text = "Where on the server these programs begin (RFC 6764).";
+            let path = self.expect(
+                format!("{service}._tcp.{own}"),
+                "TXT",
+                DAV_PATH_TXT.to_owned(),
+                false,
+                text,
+            );
+            records.push(
+                path.check(RecordType::TXT, |found| found.iter().any(|one| one == DAV_PATH_TXT))
+                    .await,
+            );
+        }
+        let host = format!("autoconfig.{own}");
+        let text = "Thunderbird and its relatives ask there how to reach the server.";
+        let autoconfig = self.expect(host, "CNAME", first.to_owned(), false, text);
+        records.push(autoconfig.check(RecordType::A, |found| !found.is_empty()).await);
+        records
+    }
+}
+
 fn normalise_name(name: &str) -> String {
     name.trim_end_matches('.').to_ascii_lowercase()
 }
@@ -201,129 +367,17 @@ impl Mta {
         domain: &Domain,
         hosts: &[String],
     ) -> Vec<DnsRecord> {
-        let first = hosts.first().map(String::as_str).unwrap_or_default();
-        let own = &domain.name;
-        let expected = |name: String, kind, value: String, needed, text| ExpectedRecord {
-            resolver,
-            name,
-            kind,
-            value,
-            needed,
-            text,
-        };
-        let is_ours = |found: &[String]| {
-            found.iter().any(|mx| hosts.iter().any(|host| mx.ends_with(&format!(" {host}"))))
-        };
-        let all: Vec<String> = hosts.iter().map(|host| format!("10 {host}")).collect();
-        let mx =
-            expected(own.clone(), "MX", all.join("\n"), true, "Where mail for this domain goes.");
-        let mut mx = mx.check(RecordType::MX, is_ours).await;
-        if mx.state == RecordState::Wrong {
-            mx.text = "Mail goes to another server. That is right only if it filters mail and passes it on to this one.".to_owned();
-        }
-        let mut records = vec![mx];
+        let zone = DomainZone { resolver, name: &domain.name, hosts };
+        let mut records = vec![zone.mx().await];
         let keys = self.auth.secret(&dkim_secret_name(domain.id));
         let keys = keys.and_then(|secret| serde_json::from_slice::<DkimKeys>(&secret).ok());
-        let next = keys.as_ref().and_then(|keys| keys.next.clone());
-        for (keys, needed, text) in [
-            (
-                keys,
-                true,
-                "The key by which others check the signature of your mail. Nothing is signed before both are there.",
-            ),
-            (
-                next.map(|next| *next),
-                false,
-                "Your key is a year old, and this one follows it as soon as both of its records are there. Leave the old records for another week.",
-            ),
-        ] {
-            for record in keys.and_then(|keys| keys.records().ok()).into_iter().flatten() {
-                let value = strip_formatting(&record.value);
-                let name = format!("{}.{own}", record.name);
-                let is_match =
-                    |found: &[String]| found.iter().any(|one| strip_formatting(one) == value);
-                let key = expected(name, "TXT", record.value, needed, text);
-                records.push(key.check(RecordType::TXT, is_match).await);
-            }
+        records.extend(zone.dkim(keys).await);
+        records.extend(zone.dmarc_and_tls_rpt().await);
+        let mode = self.directory.text(key::MTA_STS);
+        if mode != "none" {
+            records.extend(zone.mta_sts(&mta_sts_id(&mode, hosts)).await);
         }
-        let starts = |start: &'static str| {
-            move |found: &[String]| {
-                found.iter().filter(|text| text.to_ascii_lowercase().starts_with(start)).count()
-                    == 1
-            }
-        };
-        let dmarc = expected(
-            format!("_dmarc.{own}"),
-            "TXT",
-            format!("v=DMARC1; p=none; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
-            true,
-            "What others do with mail that only pretends to be yours. Begin with p=none, and change it to p=quarantine when the reports name nobody but you.",
-        );
-        records.push(dmarc.check(RecordType::TXT, starts("v=dmarc1")).await);
-        let tls = expected(
-            format!("_smtp._tls.{own}"),
-            "TXT",
-            format!("v=TLSRPTv1; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
-            false,
-            "Others tell you when they cannot reach you by an encrypted connection.",
-        );
-        records.push(tls.check(RecordType::TXT, starts("v=tlsrptv1")).await);
-        if self.directory.text(key::MTA_STS) != "none" {
-            let id = mta_sts_id(&self.directory.text(key::MTA_STS), hosts);
-            let sts = expected(
-                format!("_mta-sts.{own}"),
-                "TXT",
-                format!("v=STSv1; id={id}"),
-                false,
-                "Others send to you by encrypted connections only. It needs the next record as well, and that name in your certificate.",
-            );
-            records.push(
-                sts.check(RecordType::TXT, |found| found.iter().any(|text| text.contains(&id)))
-                    .await,
-            );
-            let host = expected(
-                format!("mta-sts.{own}"),
-                "CNAME",
-                first.to_owned(),
-                false,
-                "Where others read this rule. An A record is as good.",
-            );
-            records.push(host.check(RecordType::A, |found| !found.is_empty()).await);
-        }
-        let mail = "Mail programs find the server by the address alone.";
-        let calendars = "So do programs with calendars and contacts.";
-        for (service, port, text) in [
-            ("_submissions", 465, mail),
-            ("_imaps", 993, mail),
-            ("_autodiscover", 443, mail),
-            ("_caldavs", 443, calendars),
-            ("_carddavs", 443, calendars),
-        ] {
-            let value = format!("0 1 {port} {first}");
-            let service = expected(format!("{service}._tcp.{own}"), "SRV", value, false, text);
-            let is_ours = |found: &[String]| {
-                found.iter().any(|one| hosts.iter().any(|host| one.ends_with(host.as_str())))
-            };
-            records.push(service.check(RecordType::SRV, is_ours).await);
-        }
-        for service in ["_caldavs", "_carddavs"] {
-            let text = "Where on the server these programs begin (RFC 6764).";
-            let path = expected(
-                format!("{service}._tcp.{own}"),
-                "TXT",
-                DAV_PATH_TXT.to_owned(),
-                false,
-                text,
-            );
-            records.push(
-                path.check(RecordType::TXT, |found| found.iter().any(|one| one == DAV_PATH_TXT))
-                    .await,
-            );
-        }
-        let host = format!("autoconfig.{own}");
-        let text = "Thunderbird and its relatives ask there how to reach the server.";
-        let autoconfig = expected(host, "CNAME", first.to_owned(), false, text);
-        records.push(autoconfig.check(RecordType::A, |found| !found.is_empty()).await);
+        records.extend(zone.autodiscovery().await);
         records
     }
 

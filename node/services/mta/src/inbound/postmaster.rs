@@ -5,7 +5,7 @@ use posthouse_smtp_proto::{Address, BodyType, MailFrom, MailParameters, Reply};
 
 use super::Mta;
 use crate::{
-    message::build_notification,
+    message::Notification,
     transaction::{Recipient, Transaction},
 };
 
@@ -17,7 +17,8 @@ impl Mta {
         let targets = self.targets(false, &to).map_err(refused)?;
         let (id, at) = (self.env.random.u128(), self.env.clock.now());
         let own = to.to_string();
-        let message = build_notification((&self.host, id, at), (&own, &own), subject, text);
+        let message =
+            Notification { host: &self.host, id, at, from: &own, to: &own, subject, text }.build();
         let parameters =
             MailParameters { body: BodyType::EightBitMime, ..MailParameters::default() };
         // The message has the null sender, so no DSN is requested.

@@ -10,7 +10,7 @@ use posthouse_store::{
 
 use super::{QueueContext, delivery_id::derive_id, local_delivery::STORE_TIMEOUT};
 use crate::{
-    message::{build_notification, date_time},
+    message::{Notification, date_time},
     tracking::TrackingEvent,
 };
 
@@ -71,13 +71,16 @@ impl QueueContext {
              It is still among your sent mail. Ask your administrator, and send it again.\n",
             date_time(held.send_at)
         );
-        let stamp = (self.host.as_str(), delivery.0, self.env.clock.now());
-        let message = build_notification(
-            stamp,
-            (&from, &held.sender),
-            "A waiting message was not sent",
-            &text,
-        );
+        let message = Notification {
+            host: &self.host,
+            id: delivery.0,
+            at: self.env.clock.now(),
+            from: &from,
+            to: &held.sender,
+            subject: "A waiting message was not sent",
+            text: &text,
+        }
+        .build();
         let OutgoingMessage { envelope, message, .. } =
             OutgoingMessage::new(delivery.0, "", &[], message);
         let local = vec![LocalRecipient { mailbox: held.owner, address: held.sender.clone() }];

@@ -29,6 +29,15 @@ pub(crate) enum CalloutResult {
     Unavailable(String),
 }
 
+/// The result of a test session with another server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConnectionTest {
+    /// The session transcript, without passwords.
+    pub transcript: Vec<String>,
+    /// The reason for the failure, or empty on success.
+    pub problem: String,
+}
+
 /// Runs probe sessions against another server.
 #[derive(Clone, Copy)]
 pub(crate) struct Prober<'a> {
@@ -84,33 +93,25 @@ impl Prober<'_> {
     }
 
     /// Authenticates to a relay host and checks whether it accepts mail from `sender` to
-    /// `recipient`. Returns the transcript and the result.
+    /// `recipient`.
     pub(crate) async fn test_relay(
         &self,
         relay: Relay,
-        (sender, recipient): (&str, &str),
-    ) -> (Vec<String>, Result<(), String>) {
+        sender: &str,
+        recipient: &str,
+    ) -> ConnectionTest {
         let commands = [format!("MAIL FROM:<{sender}>\r\n"), format!("RCPT TO:<{recipient}>\r\n")];
         self.run_commands(relay, &commands).await
     }
 
-    /// Asks a server to deliver its queued mail for `domains` (ETRN, RFC 1985). Returns the
-    /// transcript and the result.
-    pub(crate) async fn send_etrn(
-        &self,
-        server: Relay,
-        domains: &[String],
-    ) -> (Vec<String>, Result<(), String>) {
+    /// Asks a server to deliver its queued mail for `domains` (ETRN, RFC 1985).
+    pub(crate) async fn send_etrn(&self, server: Relay, domains: &[String]) -> ConnectionTest {
         let commands: Vec<_> = domains.iter().map(|domain| format!("ETRN {domain}\r\n")).collect();
         self.run_commands(server, &commands).await
     }
 
     /// Sends `commands` in order and stops at the first rejection.
-    async fn run_commands(
-        &self,
-        relay: Relay,
-        commands: &[String],
-    ) -> (Vec<String>, Result<(), String>) {
+    async fn run_commands(&self, relay: Relay, commands: &[String]) -> ConnectionTest {
         let transcript = Transcript::default();
         let probe = async {
             let relay = RelayTarget {
@@ -129,7 +130,7 @@ impl Prober<'_> {
         };
         let outcome = timeout(PROBE_TIMEOUT, probe).await;
         let outcome = outcome.unwrap_or_else(|_| Err("it takes too long".to_owned()));
-        let lines = transcript.lock().clone();
-        (lines, outcome)
+        let transcript = transcript.lock().clone();
+        ConnectionTest { transcript, problem: outcome.err().unwrap_or_default() }
     }
 }

@@ -30,7 +30,7 @@ use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
     folder_selector::FolderSelector,
     mailboxes::create_mailboxes,
-    message::{DEVICE_FIELD, build_notification, strip_delivery_fields},
+    message::{DEVICE_FIELD, Notification, strip_delivery_fields},
     tracking::{EventKind, TrackingEvent},
 };
 
@@ -80,6 +80,33 @@ fn find_folder<'a>(folders: &'a [Folder], name: &str) -> Option<&'a Folder> {
         .find(|folder| folder.name == name || is_inbox && folder.purpose == FolderUse::Inbox)
 }
 
+/// Returns the owners and texts of the active scripts of the administrator, the domain and the user.
+fn active_scripts(directory: &Directory, domain: DomainId, user: AccountId) -> Vec<(Uuid, String)> {
+    let script = |owner| Some((owner, active_script(directory, owner)?.text));
+    [Uuid::nil(), domain.0, user.0].into_iter().filter_map(script).collect()
+}
+
+impl SieveEnvironment {
+    /// Runs the scripts in order, until one does anything other than keep the message.
+    fn run_scripts(
+        &self,
+        texts: Vec<(Uuid, String)>,
+        mail: &SieveInput<'_>,
+    ) -> Result<SieveResult, String> {
+        let mut result = SieveResult::default();
+        for (script_owner, text) in texts {
+            result = SieveScript::compile(&text)?.run(mail, self)?;
+            if script_owner == self.owner.0 {
+                result.apply_policy(&self.directory, self.owner);
+            }
+            if !result.is_plain_keep() {
+                break;
+            }
+        }
+        Ok(result)
+    }
+}
+
 impl SieveHost for SieveEnvironment {
     fn has_folder(&self, name: &str) -> bool {
         match special_use(name) {
@@ -125,13 +152,7 @@ impl QueueContext {
         let Some(account) = self.directory.account(owner) else {
             return Ok(incoming.default_placement(default_folder));
         };
-        let owners = [Uuid::nil(), account.domain.0, owner.0];
-        let texts: Vec<(Uuid, String)> = owners
-            .into_iter()
-            .filter_map(|script_owner| {
-                Some((script_owner, active_script(&self.directory, script_owner)?.text))
-            })
-            .collect();
+        let texts = active_scripts(&self.directory, account.domain, owner);
         if texts.is_empty() {
             return Ok(incoming.default_placement(default_folder));
         }
@@ -157,17 +178,7 @@ impl QueueContext {
                 is_junk: is_junk(&message.0) || default_folder == FolderUse::Junk,
                 is_internal,
             };
-            let mut result = SieveResult::default();
-            for (script_owner, text) in texts {
-                result = SieveScript::compile(&text)?.run(&mail, &environment)?;
-                if script_owner == owner.0 {
-                    result.apply_policy(&environment.directory, owner);
-                }
-                if !result.is_plain_keep() {
-                    break;
-                }
-            }
-            Ok::<_, String>(result)
+            environment.run_scripts(texts, &mail)
         };
         let result = match self.env.blocking(run).await {
             Ok(Ok(result)) => result,
@@ -182,7 +193,7 @@ impl QueueContext {
                 return Ok(incoming.default_placement(default_folder));
             }
         };
-        self.execute_actions(incoming, (&primary, default_folder, &folders), result).await
+        self.execute_actions(incoming, &primary, default_folder, &folders, result).await
     }
 
     /// Whether a colleague of the users in `domain` submitted the message. The evidence is what this
@@ -199,7 +210,9 @@ impl QueueContext {
     async fn execute_actions(
         &self,
         incoming: &IncomingMessage<'_>,
-        (primary, default_folder, folders): (&str, FolderUse, &[Folder]),
+        primary: &str,
+        default_folder: FolderUse,
+        folders: &[Folder],
         result: SieveResult,
     ) -> Result<Vec<FolderDelivery>, String> {
         let first = self.claim_once_actions(incoming, &result).await?;
@@ -379,7 +392,7 @@ impl QueueContext {
         }
         let head = format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {primary}\r\n", envelope.sender);
         let message = [head.as_bytes(), strip_delivery_fields(&incoming.message.0)].concat();
-        self.enqueue(incoming, &format!("forward {to}"), (envelope, to, message)).await
+        self.enqueue(incoming, &format!("forward {to}"), envelope, to, message).await
     }
 
     async fn send_vacation_reply(
@@ -396,14 +409,16 @@ impl QueueContext {
             utf8: false,
         };
         let message = [b"Return-Path: <>\r\n", DEVICE_FIELD.as_bytes(), message].concat();
-        self.enqueue(incoming, &format!("answer {to}"), (envelope, to, message)).await
+        self.enqueue(incoming, &format!("answer {to}"), envelope, to, message).await
     }
 
     async fn enqueue(
         &self,
         incoming: &IncomingMessage<'_>,
         action: &str,
-        (envelope, to, message): (Envelope, &str, Vec<u8>),
+        envelope: Envelope,
+        to: &str,
+        message: Vec<u8>,
     ) -> Result<(), String> {
         let request = Request::DeliverOnce {
             delivery: incoming.derive_id(action),
@@ -432,12 +447,16 @@ impl QueueContext {
             "Your rules for incoming mail do not work, so messages stay in the INBOX:\n\n    {error}\n\n\
              Open \"Your account\" on the pages of your mail server, or the program that you write rules with, and save them anew."
         );
-        let message = build_notification(
-            (&self.host, self.env.random.u128(), now),
-            (primary, primary),
-            "Your mail rules do not work",
-            &text,
-        );
+        let message = Notification {
+            host: &self.host,
+            id: self.env.random.u128(),
+            at: now,
+            from: primary,
+            to: primary,
+            subject: "Your mail rules do not work",
+            text: &text,
+        }
+        .build();
         let envelope = Envelope { sender: String::new(), ..incoming.entry.envelope.clone() };
         let request = Request::DeliverOnce {
             delivery: derive_id(&format!("{} rules {}", incoming.mailbox.0, now.0 / DAY)),

@@ -203,36 +203,40 @@ impl TrackingDb {
                 ids.push(id);
             }
         }
-        let mut of_id =
-            self.0.prepare_cached("select data from event where id = ? order by sequence")?;
-        let mut found: Vec<TrackingEvent> = Vec::new();
+        let mut found = Vec::new();
         for id in ids {
-            let events = of_id.query_map([id], |row| row.get::<_, String>(0))?;
-            let (begin, mut discarded) = (found.len(), HashSet::new());
-            for data in events {
-                let Ok(event) = serde_json::from_str::<TrackingEvent>(&data?) else { continue };
-                if event.what == EventKind::Discarded {
-                    discarded.insert(event.to.clone());
-                }
-                // The queue records a discarded message as delivered, so that event is hidden.
-                if event.what != EventKind::Delivered || !discarded.contains(&event.to) {
-                    found.push(event);
-                }
-            }
-            // Delivery can be recorded before acceptance, because a mailbox may have the message
-            // before the client gets its reply.
-            if let Some(own) = found.get_mut(begin..)
-                && let Some(accepted) = own.iter().position(|one| one.what == EventKind::Accepted)
-                && let Some(first) = own.iter().position(|one| one.what.follows_acceptance())
-                && first < accepted
-                && let Some(early) = own.get_mut(first..=accepted)
-            {
-                let at = early.first().map_or(0, |one| one.at);
-                early.rotate_right(1);
-                early.iter_mut().take(1).for_each(|accepted| accepted.at = at);
-            }
+            found.extend(self.events_of(&id)?);
         }
         Ok(found)
+    }
+
+    /// Returns the events of one message in the order in which they are shown.
+    fn events_of(&self, id: &str) -> Result<Vec<TrackingEvent>> {
+        let mut statement =
+            self.0.prepare_cached("select data from event where id = ? order by sequence")?;
+        let (mut events, mut discarded) = (Vec::new(), HashSet::new());
+        for data in statement.query_map([id], |row| row.get::<_, String>(0))? {
+            let Ok(event) = serde_json::from_str::<TrackingEvent>(&data?) else { continue };
+            if event.what == EventKind::Discarded {
+                discarded.insert(event.to.clone());
+            }
+            // The queue records a discarded message as delivered, so that event is hidden.
+            if event.what != EventKind::Delivered || !discarded.contains(&event.to) {
+                events.push(event);
+            }
+        }
+        // Delivery can be recorded before acceptance, because a mailbox may have the message
+        // before the client gets its reply.
+        if let Some(accepted) = events.iter().position(|one| one.what == EventKind::Accepted)
+            && let Some(first) = events.iter().position(|one| one.what.follows_acceptance())
+            && first < accepted
+            && let Some(early) = events.get_mut(first..=accepted)
+        {
+            let at = early.first().map_or(0, |one| one.at);
+            early.rotate_right(1);
+            early.iter_mut().take(1).for_each(|accepted| accepted.at = at);
+        }
+        Ok(events)
     }
 
     pub(super) fn counts(&self, since: u64) -> Result<Vec<DailyCount>> {
