@@ -21,8 +21,8 @@ use zip::{
 
 use crate::{
     ArchiveError, ArchiveSearcher, ArchivedMessage, Result, SearchQuery,
+    ediscovery::VolumeSearch,
     rows::{hash, hex},
-    search::VolumeSearch,
     views::format_time,
 };
 pub use verify::{ExportVerification, verify_export};

@@ -6,16 +6,16 @@
 #![forbid(unsafe_code)]
 
 mod chain;
+mod ediscovery;
 mod entry;
 mod export;
-mod holds;
+mod legal_holds;
 mod relocation;
 mod retention;
 mod rights;
 mod rows;
 mod rules;
 mod seals;
-mod search;
 #[cfg(test)]
 mod tests;
 mod views;
@@ -25,13 +25,13 @@ use posthouse_directory::{ChangeError, Directory, UnreadableDocument};
 use posthouse_store::{StoreError, Stores};
 
 pub use chain::VerificationReport;
+pub use ediscovery::{SearchPage, SearchQuery};
 pub use entry::build_entry;
 pub use export::{ArchiveExport, EXPORT_AUDIT_PREFIX, ExportVerification, verify_export};
-pub use holds::{Hold, MailboxHolds, holds};
+pub use legal_holds::{Hold, MailboxHolds, holds};
 pub use rights::{ArchiveSearcher, SearchRight};
 pub use rules::{ArchivePolicy, ArchiveRetentionRule, DomainScope, is_enabled};
 pub use seals::{Seal, SealState};
-pub use search::{SearchPage, SearchQuery};
 pub use views::{ArchivedMessage, OpenedMessage, format_time};
 
 /// The cluster-wide archive. The value is cheap to clone.

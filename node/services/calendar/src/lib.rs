@@ -5,14 +5,14 @@
 //! global address list.
 #![forbid(unsafe_code)]
 
-mod address_list;
-mod availability;
 mod card_index;
 mod error;
 mod folders;
+mod free_busy;
+mod global_address_list;
 pub mod property;
 mod read;
-mod rooms;
+mod room_booking;
 mod stamps;
 mod view;
 mod workers;
@@ -26,11 +26,11 @@ use posthouse_directory::{Account, AccountId, Directory};
 use posthouse_groupware::{Calendar, TimeZones, itip};
 use posthouse_store::Stores;
 
-pub use address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
-pub use availability::MAX_FREE_BUSY_RANGE;
 pub use card_index::CardIndex;
 pub use error::CalendarError;
-pub use rooms::is_orphaned_booking;
+pub use free_busy::MAX_FREE_BUSY_RANGE;
+pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
+pub use room_booking::is_orphaned_booking;
 pub use stamps::modified;
 pub use view::{CollectionView, SHARED_PREFIX};
 pub use workers::{MAX_INLINE_BYTES, are_cheap, is_cheap_data};
@@ -56,8 +56,8 @@ pub struct CalendarService {
 /// The caches and worker permits that all requests share.
 #[derive(Default)]
 pub struct CalendarServiceState {
-    free_busy: availability::FreeBusyCache,
-    address_lists: address_list::AddressListCache,
+    free_busy: free_busy::FreeBusyCache,
+    address_lists: global_address_list::AddressListCache,
     card_indexes: card_index::CardIndexCache,
     workers: workers::WorkerPermits,
     removals: stamps::RemovalStamps,

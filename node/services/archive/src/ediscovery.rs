@@ -1,4 +1,4 @@
-//! Searches all volumes, newest mail first, and reads individual messages.
+//! eDiscovery: searches all volumes, newest mail first, and reads individual messages.
 
 use std::collections::{BTreeMap, VecDeque};
 
