@@ -2,7 +2,7 @@
 //!
 //! All defaults are declared in [`FIELDS`] and [`CLASSES`], from which the guide's tables are
 //! generated. [`SourceOptions`] holds the administrator's overrides and is stored as a document in
-//! [`posthouse_directory::Space::SourceOptions`].
+//! [`posthouse_directory::DocumentSpace::SourceOptions`].
 
 mod error;
 mod fields;

@@ -28,11 +28,13 @@ impl Index {
         &self,
         account: AccountId,
     ) -> Result<SenderRestrictions, UnreadableDocument> {
-        match self.local_sender_restrictions(account)? {
-            Some(local) => Ok(local),
-            None => {
-                Ok(self.get::<SourceAttributes>(account)?.unwrap_or_default().sender_restrictions)
-            }
+        if let Some(local) = self.local_sender_restrictions(account)? {
+            return Ok(local);
+        }
+        match self.source_attributes(account) {
+            Some(parsed) => Ok(parsed.sender_restrictions.clone()),
+            // The document is absent or unreadable.
+            None => self.get::<SourceAttributes>(account).map(|_| SenderRestrictions::default()),
         }
     }
 
