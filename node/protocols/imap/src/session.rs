@@ -5,7 +5,7 @@
 //! Tests substitute an in-memory store and a vector.
 
 mod acl;
-mod audit;
+mod activity_log;
 mod cross_mailbox;
 mod fetch;
 mod fetch_flags;

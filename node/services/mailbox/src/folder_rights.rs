@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use posthouse_directory::{Share, ShareAccess};
 use posthouse_store::{EmailRights, Folder, FolderId, FolderScope, Stores};
 
-use crate::{MailboxError, MailboxView, journal};
+use crate::{MailboxError, MailboxView, activity_log};
 
 /// The access to each folder, by folder id.
 pub struct FolderRights {
@@ -17,7 +17,7 @@ pub struct FolderRights {
 impl FolderRights {
     /// Computes the rights. A user's own mailbox needs no request to the store.
     pub async fn load(view: &MailboxView, stores: &Stores) -> Result<Self, MailboxError> {
-        if view.is_own() && !journal::is_enabled(&view.owner) {
+        if view.is_own() && !activity_log::is_enabled(&view.owner) {
             return Ok(Self { folders: None, read_scope: FolderScope::All });
         }
         Ok(Self::from_folders(view, &view.all_folders(stores).await?))

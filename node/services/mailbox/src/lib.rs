@@ -3,7 +3,7 @@
 //!
 //! A [`MailboxView`] is one mailbox as one user sees it, and makes the decisions about single
 //! folders. [`FolderRights`] holds its decisions for all folders, for protocols that address
-//! messages by id. [`journal`] defines what is recorded about the members of a shared mailbox.
+//! messages by id. [`activity_log`] defines what is recorded about the members of a shared mailbox.
 //!
 //! The following rules differ between IMAP and JMAP, so each protocol applies its own:
 //!
@@ -12,13 +12,13 @@
 //! | renaming the INBOX | the owner | nobody |
 //! | assigning a special use | the owner | anyone who may create the folder, unless it is public |
 //! | reading the quota | the owner | anyone with [full access](MailboxView::has_full_access) |
-//! | journal entries for drafts | recorded | not recorded |
+//! | activity log entries for drafts | recorded | not recorded |
 #![forbid(unsafe_code)]
 
+pub mod activity_log;
 mod error;
 mod folder_name;
 mod folder_rights;
-pub mod journal;
 #[cfg(test)]
 mod tests;
 mod view;

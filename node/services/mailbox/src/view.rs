@@ -9,7 +9,7 @@ use posthouse_store::{
     Folder, FolderId, MailboxId, PUBLIC_FOLDERS, Request, Response, SharedMailboxAuditEntry, Stores,
 };
 
-use crate::{MailboxError, is_descendant, journal};
+use crate::{MailboxError, activity_log, is_descendant};
 
 /// A mailbox, together with one viewer's access to it. The view is a snapshot of the directory, so
 /// it must not outlive the request for which it was created.
@@ -89,12 +89,12 @@ impl MailboxView {
         !self.owner.is_public() || is_descendant(name, PUBLIC_FOLDERS)
     }
 
-    /// Returns whether `name` is the journal folder or one of its descendants. These folders are
-    /// read-only for all users, and no user may create them.
-    pub fn is_journal_folder(&self, name: &str) -> bool {
-        let journal_folder = SharedMailboxAuditEntry::FOLDER;
-        journal::is_enabled(&self.owner)
-            && (name == journal_folder || is_descendant(name, journal_folder))
+    /// Returns whether `name` is the activity log folder or one of its descendants. These folders
+    /// are read-only for all users, and no user may create them.
+    pub fn is_activity_log_folder(&self, name: &str) -> bool {
+        let activity_log_folder = SharedMailboxAuditEntry::FOLDER;
+        activity_log::is_enabled(&self.owner)
+            && (name == activity_log_folder || is_descendant(name, activity_log_folder))
     }
 
     /// Returns the viewer's access to a folder. `None` means that the protocol must treat the
@@ -104,7 +104,7 @@ impl MailboxView {
             return None;
         }
         let granted = self.granted_access(folder.id)?;
-        Some(if self.is_journal_folder(&folder.name) { ShareAccess::Read } else { granted })
+        Some(if self.is_activity_log_folder(&folder.name) { ShareAccess::Read } else { granted })
     }
 
     /// Returns whether the viewer may share and delete a folder.
@@ -113,12 +113,13 @@ impl MailboxView {
     }
 
     /// Returns whether the viewer may create a folder in `parent`, or at the top level for `None`
-    /// (RFC 4314 §4). The caller must also check the new name with [`Self::is_journal_folder`].
+    /// (RFC 4314 §4). The caller must also check the new name with
+    /// [`Self::is_activity_log_folder`].
     pub fn may_create_in(&self, parent: Option<&Folder>) -> bool {
         let Some(parent) = parent else { return self.has_full_access() };
         // The parent need not be visible, because the root of the public folders never is.
         self.granted_access(parent.id) == Some(ShareAccess::Own)
-            && !self.is_journal_folder(&parent.name)
+            && !self.is_activity_log_folder(&parent.name)
     }
 
     /// Returns whether the viewer manages a folder and its descendants, which a rename moves too.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, ShareAccess};
-use posthouse_mailbox::{MailboxView, ancestors, journal::JournalAction};
+use posthouse_mailbox::{MailboxView, activity_log::ActivityLogAction, ancestors};
 use posthouse_store::{FolderUse, Message, NewItem, Refusal, Request, Response};
 
 use super::{
@@ -45,7 +45,7 @@ impl<P: SessionBackend> ImapSession<P> {
         // Folder ids are never reused, so rights that remain after a failure here grant nothing.
         let shares = self.backend.directory().map(|all| all.unshare(location.owner(), folder.id.0));
         let _ = self.apply_directory_changes(shares.unwrap_or_default()).await;
-        self.record_audit_entry(mailbox, JournalAction::FolderDeleted(&location.name).entry())
+        self.record_audit_entry(mailbox, ActivityLogAction::FolderDeleted(&location.name).entry())
             .await;
         Ok(OkResponse::ok())
     }
@@ -65,7 +65,7 @@ impl<P: SessionBackend> ImapSession<P> {
         if !from.is_own() && from.name.eq_ignore_ascii_case(INBOX) {
             return Err(CommandError::no(ResponseCode::NoPerm, "only its owner renames an INBOX"));
         }
-        let entry = JournalAction::FolderRenamed { from: &from.name, to: &to.name }.entry();
+        let entry = ActivityLogAction::FolderRenamed { from: &from.name, to: &to.name }.entry();
         let mailbox = from.mailbox;
         let parent = self.acl_parent(&to).await?;
         self.call_store(Request::RenameFolder { mailbox, from: from.name, to: to.name.clone() })

@@ -1,7 +1,7 @@
 //! The COPY, MOVE and EXPUNGE commands.
 
 use posthouse_directory::ShareAccess;
-use posthouse_mailbox::journal::JournalAction;
+use posthouse_mailbox::activity_log::ActivityLogAction;
 use posthouse_store::{Flags, FolderId, MailboxId, Query, Refusal, Request, Response, Uid};
 
 use super::{
@@ -60,9 +60,9 @@ impl<P: SessionBackend> ImapSession<P> {
         let audit_entry = match (is_move, same_mailbox) {
             (false, _) => None,
             (true, true) => {
-                self.audit_entry_for_move(&uids, JournalAction::MovedTo(&to.name)).await?
+                self.audit_entry_for_move(&uids, ActivityLogAction::MovedTo(&to.name)).await?
             }
-            (true, false) => self.audit_entry_for_move(&uids, JournalAction::MovedOut).await?,
+            (true, false) => self.audit_entry_for_move(&uids, ActivityLogAction::MovedOut).await?,
         };
         let copied = match same_mailbox {
             true => self.transfer_within_mailbox(uids, to.name, is_move).await,

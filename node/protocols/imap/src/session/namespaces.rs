@@ -75,8 +75,8 @@ impl FolderLocation {
         self.shared_view().is_some_and(|view| view.owner.is_public())
     }
 
-    fn is_journal_folder(&self) -> bool {
-        self.view.as_ref().is_some_and(|view| view.is_journal_folder(&self.name))
+    fn is_activity_log_folder(&self) -> bool {
+        self.view.as_ref().is_some_and(|view| view.is_activity_log_folder(&self.name))
     }
 
     /// Returns the account that owns the mailbox.
@@ -232,7 +232,7 @@ impl<P: SessionBackend> ImapSession<P> {
         access: ShareAccess,
     ) -> Result<FolderLocation, CommandError> {
         let location = self.locate(raw_name, false).await?;
-        if location.is_own() && !location.is_journal_folder() {
+        if location.is_own() && !location.is_activity_log_folder() {
             return Ok(location);
         }
         Ok(self.open_at(location).await?.require(access)?.location)
@@ -258,7 +258,7 @@ impl<P: SessionBackend> ImapSession<P> {
         raw_name: &str,
     ) -> Result<FolderLocation, CommandError> {
         let location = self.locate(raw_name, true).await?;
-        if location.is_journal_folder() {
+        if location.is_activity_log_folder() {
             return Err(permission_denied());
         }
         let Some(view) = location.shared_view() else { return Ok(location) };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_mailbox::journal;
+use posthouse_mailbox::activity_log;
 use posthouse_store::{EditError, Email, EmailEdit, EmailId, FlagChange, Flags, FolderId};
 use serde_json::Value;
 
@@ -30,13 +30,13 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     let updates = update.iter().map(|(id, patch)| (call.resolve_id(id), Some(patch)));
     let requested: Vec<_> = updates.chain(destroy.iter().map(|id| (*id, None))).collect();
 
-    let is_journaled = journal::is_enabled(&operation.mail.account.owner);
+    let has_activity_log = activity_log::is_enabled(&operation.mail.account.owner);
     let mut before = Vec::new();
-    if is_journaled
+    if has_activity_log
         || update.values().flat_map(Object::keys).any(|path| path.starts_with("mailboxIds/"))
     {
         let wanted = requested.iter().filter_map(|(id, _)| ids::parse_email(id)).collect();
-        before = operation.mail.emails.get(wanted, is_journaled).await?.value;
+        before = operation.mail.emails.get(wanted, has_activity_log).await?.value;
     }
     let (mut edits, mut outcomes) = (Vec::new(), Vec::new());
     for (id, patch) in &requested {
@@ -59,8 +59,8 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     Ok(operation.finish())
 }
 
-/// Applies the edits and records them in the journal. `outcomes` has one `Ok` element for each edit,
-/// which is replaced with the result of that edit.
+/// Applies the edits and records them in the activity log. `outcomes` has one `Ok` element for each
+/// edit, which is replaced with the result of that edit.
 async fn apply_edits(
     operation: &mut EmailSetOperation,
     edits: &[(EmailId, EmailEdit)],
@@ -81,9 +81,9 @@ async fn apply_edits(
     for (outcome, done) in pending.zip(&edited.value.outcomes) {
         *outcome = done.map(drop).map_err(to_set_error);
     }
-    if journal::is_enabled(&mail.account.owner) {
-        for entry in journal::entries_for_edits(before, edits, &edited.value, decode_text) {
-            mail.record_journal_entry(entry).await;
+    if activity_log::is_enabled(&mail.account.owner) {
+        for entry in activity_log::entries_for_edits(before, edits, &edited.value, decode_text) {
+            mail.record_activity_log_entry(entry).await;
         }
     }
     operation.record_change(edited.state);

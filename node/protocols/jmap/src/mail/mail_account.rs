@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use posthouse_directory::{Share, ShareAccess, key};
-use posthouse_mailbox::{FolderRights, MailboxError, journal};
+use posthouse_mailbox::{FolderRights, MailboxError, activity_log};
 use posthouse_store::{
     BodyHash, ChangeCursor, Email, EmailError, EmailId, Emails, FolderId, FolderScope, MailboxId,
     ModSeq, Refusal, Request, Response, SharedMailboxAuditEntry,
@@ -87,11 +87,11 @@ impl MailAccount {
         Ok(Self { context, viewer, account, emails, rights })
     }
 
-    /// Writes a journal entry in the viewer's name if the mailbox has a journal.
-    pub(super) async fn record_journal_entry(&self, entry: SharedMailboxAuditEntry) {
-        if journal::is_enabled(&self.account.owner) {
+    /// Writes an activity log entry in the viewer's name if the mailbox has an activity log.
+    pub(super) async fn record_activity_log_entry(&self, entry: SharedMailboxAuditEntry) {
+        if activity_log::is_enabled(&self.account.owner) {
             let (context, user) = (&self.context, &self.viewer.identity.account);
-            let entry = journal::attribute_to(&context.directory, user, entry);
+            let entry = activity_log::attribute_to(&context.directory, user, entry);
             let now = context.env.clock.now();
             context.stores.record_audit_entry(self.account.mailbox(), &entry, now).await;
         }

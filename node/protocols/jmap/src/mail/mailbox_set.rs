@@ -1,7 +1,7 @@
 //! `Mailbox/set` (RFC 8621 §2.5).
 
 use posthouse_directory::Change;
-use posthouse_mailbox::{is_descendant, journal::JournalAction};
+use posthouse_mailbox::{activity_log::ActivityLogAction, is_descendant};
 use posthouse_store::{
     EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal, Request, Response,
 };
@@ -150,7 +150,7 @@ impl FolderTree {
             Some(one) => {
                 Err(already_exists().with("existingId", json!(ids::folder(one.folder.id))))
             }
-            None if self.mail.account.is_journal_folder(&name) => Err(forbidden()),
+            None if self.mail.account.is_activity_log_folder(&name) => Err(forbidden()),
             None => Ok(name),
         }
     }
@@ -308,10 +308,10 @@ impl FolderTree {
         require(account.may_rename(folder, &all))?;
         let (from, to) =
             (folder.name.clone(), self.full_name(parent.map(|parent| &*parent.name), name)?);
-        let entry = JournalAction::FolderRenamed { from: &from, to: &to }.entry();
+        let entry = ActivityLogAction::FolderRenamed { from: &from, to: &to }.entry();
         let request = Request::RenameFolder { mailbox: account.mailbox(), from, to: to.clone() };
         self.store_request(request).await?;
-        self.mail.record_journal_entry(entry).await;
+        self.mail.record_activity_log_entry(entry).await;
         Ok(to)
     }
 
@@ -340,7 +340,8 @@ impl FolderTree {
         let _ = self
             .change_directory(mail.context.directory.unshare(mail.account.owner.id, folder.id.0))
             .await;
-        mail.record_journal_entry(JournalAction::FolderDeleted(&folder.name).entry()).await;
+        mail.record_activity_log_entry(ActivityLogAction::FolderDeleted(&folder.name).entry())
+            .await;
         Ok(())
     }
 }

@@ -172,7 +172,7 @@ async fn sharee_can_access_only_the_shared_folder() {
 }
 
 #[tokio::test]
-async fn shared_mailbox_keeps_journal_and_public_folders_have_no_inbox() {
+async fn shared_mailbox_keeps_activity_log_and_public_folders_have_no_inbox() {
     let server = TestServer::new().await;
     let mut owners = Vec::new();
     for (name, cause) in [("sales", AccountState::SHARED), ("public", AccountState::PUBLIC)] {
@@ -200,14 +200,14 @@ async fn shared_mailbox_keeps_journal_and_public_folders_have_no_inbox() {
     );
     let patch = json!({ "keywords/$answered": true, "keywords/$seen": true, "mailboxIds": { &trash: true } });
     call_shared(0, "Email/set", json!({ "update": { &order: patch } })).await;
-    let journal_ids =
+    let activity_log_ids =
         call_shared(0, "Email/query", json!({ "filter": { "inMailboxOtherThan": [trash] } })).await
             ["ids"]
             .take();
     let entries = call_shared(
         0,
         "Email/get",
-        json!({ "ids": journal_ids, "properties": ["subject", "from"] }),
+        json!({ "ids": activity_log_ids, "properties": ["subject", "from"] }),
     )
     .await["list"]
         .take();
@@ -221,8 +221,8 @@ async fn shared_mailbox_keeps_journal_and_public_folders_have_no_inbox() {
         json!(["Moved to Trash: An order", "Answered: An order", "BEN", null])
     );
     assert_eq!(
-        call_shared(0, "Email/set", json!({ "destroy": journal_ids })).await["notDestroyed"]
-            [text(&journal_ids[0])]["type"],
+        call_shared(0, "Email/set", json!({ "destroy": activity_log_ids })).await["notDestroyed"]
+            [text(&activity_log_ids[0])]["type"],
         "forbidden"
     );
 

@@ -40,11 +40,11 @@ impl SubmissionService for MockSubmissionService {
                 &to,
                 submission.message.to_vec(),
             );
-            let (options, journal_entry) = (submission.options.into(), String::new());
+            let (options, activity_log_entry) = (submission.options.into(), String::new());
             let change = SubmissionChange::Add {
                 id,
                 options,
-                audit_entry: journal_entry,
+                audit_entry: activity_log_entry,
                 envelope,
                 recipients,
                 message,

@@ -1,5 +1,5 @@
-//! The journal of a shared mailbox, in which the members can read each other's actions. This module
-//! builds the entries, and [`posthouse_store::Stores::record_audit_entry`] writes them.
+//! The activity log of a shared mailbox, in which the members can read each other's actions. This
+//! module builds the entries, and [`posthouse_store::Stores::record_audit_entry`] writes them.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -12,9 +12,9 @@ use posthouse_store::{
 /// The text that an entry lists for a message without a Subject header field.
 pub const NO_SUBJECT: &str = "(no subject)";
 
-/// An action that the journal records. Reading a message is not recorded.
+/// An action that the activity log records. Reading a message is not recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum JournalAction<'a> {
+pub enum ActivityLogAction<'a> {
     Answered,
     Forwarded,
     Deleted,
@@ -29,7 +29,7 @@ pub enum JournalAction<'a> {
     FolderDeleted(&'a str),
 }
 
-impl fmt::Display for JournalAction<'_> {
+impl fmt::Display for ActivityLogAction<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Answered => f.write_str("Answered"),
@@ -43,7 +43,7 @@ impl fmt::Display for JournalAction<'_> {
     }
 }
 
-impl JournalAction<'_> {
+impl ActivityLogAction<'_> {
     /// Returns the actions that a client indicates with this flag change.
     pub fn for_flag_change(change: FlagChange, flags: &Flags) -> Vec<Self> {
         let all = [Self::Answered, Self::Forwarded, Self::Deleted].into_iter();
@@ -68,7 +68,7 @@ impl JournalAction<'_> {
     }
 }
 
-/// Returns whether the mailbox of `owner` has a journal.
+/// Returns whether the mailbox of `owner` has an activity log.
 pub fn is_enabled(owner: &Account) -> bool {
     owner.is_shared_mailbox()
 }
@@ -116,13 +116,13 @@ fn actions_of_edit<'a>(
     edit: &EmailEdit,
     location: Option<EmailLocation>,
     result: &'a EditResult,
-) -> Vec<JournalAction<'a>> {
+) -> Vec<ActivityLogAction<'a>> {
     let (EmailEdit::Update { flags: changes, .. }, Some(location)) = (edit, location) else {
-        return vec![JournalAction::Deleted];
+        return vec![ActivityLogAction::Deleted];
     };
     let mut actions = Vec::new();
     for (change, flags) in changes {
-        for action in JournalAction::for_flag_change(*change, flags) {
+        for action in ActivityLogAction::for_flag_change(*change, flags) {
             if !action.is_flagged_in(old_flags) && !actions.contains(&action) {
                 actions.push(action);
             }
@@ -130,7 +130,7 @@ fn actions_of_edit<'a>(
     }
     if location.from != location.folder {
         let target = result.targets.iter().find(|(id, _)| *id == location.folder);
-        actions.extend(target.map(|(_, name)| JournalAction::MovedTo(name)));
+        actions.extend(target.map(|(_, name)| ActivityLogAction::MovedTo(name)));
     }
     actions
 }
@@ -139,7 +139,7 @@ fn actions_of_edit<'a>(
 mod tests {
     use posthouse_store::FolderId;
 
-    use super::{JournalAction::*, *};
+    use super::{ActivityLogAction::*, *};
 
     #[test]
     fn only_new_flags_moves_and_deletions_are_recorded() {

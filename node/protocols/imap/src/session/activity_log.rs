@@ -1,7 +1,7 @@
 //! Records the actions of the members of a shared mailbox in that mailbox, where the other members
 //! can read them.
 
-use posthouse_mailbox::journal::{self, JournalAction};
+use posthouse_mailbox::activity_log::{self, ActivityLogAction};
 use posthouse_mime::decode_words;
 use posthouse_store::{
     FlagChange, Flags, Item, ItemParts, MailboxId, MessageStructure, SharedMailboxAuditEntry,
@@ -16,26 +16,30 @@ fn subject(item: &Item) -> String {
         structure.and_then(|bytes| postcard::from_bytes::<MessageStructure>(bytes).ok());
     let subject = structure.and_then(|structure| structure.envelope.subject);
     subject.map_or_else(
-        || journal::NO_SUBJECT.to_owned(),
+        || activity_log::NO_SUBJECT.to_owned(),
         |text| decode_words(&text).trim().to_owned(),
     )
 }
 
-fn audit_entry(action: JournalAction<'_>, items: &[&Item], count: u64) -> SharedMailboxAuditEntry {
+fn audit_entry(
+    action: ActivityLogAction<'_>,
+    items: &[&Item],
+    count: u64,
+) -> SharedMailboxAuditEntry {
     let subjects = items.iter().map(|item| subject(item)).collect();
     SharedMailboxAuditEntry { subjects, count, ..action.entry() }
 }
 
 impl<P: SessionBackend> ImapSession<P> {
-    fn has_journal(&self, mailbox: MailboxId) -> bool {
-        self.owner_of(mailbox).is_some_and(|owner| journal::is_enabled(&owner))
+    fn has_activity_log(&self, mailbox: MailboxId) -> bool {
+        self.owner_of(mailbox).is_some_and(|owner| activity_log::is_enabled(&owner))
     }
 
     /// Returns the first few of these messages if the selected folder is in a shared mailbox, and
     /// nothing otherwise.
     async fn items_for_audit(&mut self, uids: &RangeSet) -> Result<Vec<Item>, CommandError> {
         let (mailbox, _) = self.require_selected()?;
-        if uids.is_empty() || !self.has_journal(mailbox) {
+        if uids.is_empty() || !self.has_activity_log(mailbox) {
             return Ok(Vec::new());
         }
         let first = uids.iter().take(SharedMailboxAuditEntry::MAX_SUBJECTS).collect();
@@ -46,7 +50,7 @@ impl<P: SessionBackend> ImapSession<P> {
     pub(super) async fn audit_entry_for_move(
         &mut self,
         uids: &RangeSet,
-        action: JournalAction<'_>,
+        action: ActivityLogAction<'_>,
     ) -> Result<Option<SharedMailboxAuditEntry>, CommandError> {
         let items = self.items_for_audit(uids).await?;
         Ok((!items.is_empty())
@@ -61,13 +65,13 @@ impl<P: SessionBackend> ImapSession<P> {
         change: FlagChange,
         flags: &Flags,
     ) -> Result<Vec<SharedMailboxAuditEntry>, CommandError> {
-        let audited = JournalAction::for_flag_change(change, flags);
+        let audited = ActivityLogAction::for_flag_change(change, flags);
         if audited.is_empty() {
             return Ok(Vec::new());
         }
         let items = self.items_for_audit(uids).await?;
         let others = uids.count().saturating_sub(SharedMailboxAuditEntry::MAX_SUBJECTS as u64);
-        let entry_for_flag = |action: JournalAction<'_>| {
+        let entry_for_flag = |action: ActivityLogAction<'_>| {
             let new: Vec<&Item> =
                 items.iter().filter(|item| !action.is_flagged_in(&item.flags)).collect();
             let count = new.len() as u64 + others;
@@ -83,10 +87,10 @@ impl<P: SessionBackend> ImapSession<P> {
         mailbox: MailboxId,
         entry: SharedMailboxAuditEntry,
     ) {
-        let directory = self.backend.directory().filter(|_| self.has_journal(mailbox));
+        let directory = self.backend.directory().filter(|_| self.has_activity_log(mailbox));
         let Some((directory, user)) = directory.zip(self.authenticated_user().ok()) else { return };
         let Some(account) = directory.account(user) else { return };
-        let entry = journal::attribute_to(directory, &account, entry);
+        let entry = activity_log::attribute_to(directory, &account, entry);
         self.backend.record_audit_entry(mailbox, entry).await;
     }
 }
