@@ -2,6 +2,7 @@
 //! session state.
 
 pub mod acl;
+pub mod bodystructure;
 mod command;
 mod cursor;
 pub mod date;
@@ -13,7 +14,6 @@ mod parse;
 mod search;
 mod sequence_set;
 mod sort;
-pub mod structure;
 #[cfg(test)]
 mod tests;
 pub use posthouse_mime::utf7;

@@ -1,6 +1,7 @@
 //! The I/O layer: sockets, TLS, compression and timeouts. The session decides what each command
 //! does.
 
+mod autologout;
 mod backend;
 mod connection;
 mod idle;

@@ -6,24 +6,31 @@
 
 mod acl;
 mod activity_log;
+mod append;
+mod condstore_qresync;
+mod copy_move;
 mod cross_mailbox;
+mod expunge;
 mod fetch;
 mod fetch_flags;
 mod flags;
 mod folders;
 mod list;
-mod messages;
 mod namespaces;
 mod output;
 mod query;
+mod quota;
 mod reply;
 mod search;
 mod section;
 mod select;
 mod sort;
+mod status;
+mod store;
 mod sync;
 #[cfg(test)]
 mod tests;
+mod thread;
 mod view;
 
 use std::future::Future;
@@ -41,11 +48,14 @@ use view::FolderView;
 
 use crate::{
     capability::{CAPABILITIES, Capabilities},
-    codec::{Command, ResponseCode, StatusItem, TaggedCommand},
+    codec::{Command, ResponseCode, TaggedCommand},
 };
 
 /// The mailbox that always exists. Its name is case-insensitive.
 const INBOX: &str = "INBOX";
+
+/// The number of items that the store changes in one request.
+const WRITE_BATCH_SIZE: u32 = Request::MAX_ITEMS_PER_WRITE as u32;
 
 /// The services that a session depends on.
 pub trait SessionBackend: Send + Sync {
@@ -301,12 +311,6 @@ impl<P: SessionBackend> ImapSession<P> {
             action = NextAction::Close;
         }
         Ok(action)
-    }
-
-    /// Returns the HIGHESTMODSEQ code with the modseq up to which all changes have been reported.
-    /// The client resynchronises from that value (RFC 7162 §3.2.7, RFC 6851 §4.4).
-    fn highest_modseq_code(&self) -> Option<String> {
-        self.selected.as_ref().map(|view| format!("HIGHESTMODSEQ {}", view.modseq.max(1)))
     }
 
     /// Returns whether changes that could not be reported can be reported later, and if so

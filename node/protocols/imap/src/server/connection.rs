@@ -1,6 +1,6 @@
 //! The command loop of one connection, from the greeting to BYE. Commands run in order.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc};
 
 use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, SessionEndReason, SessionWatch};
 use posthouse_directory::{Share, key};
@@ -36,7 +36,7 @@ pub(super) struct ImapConnection {
     pub(super) permit: ConnectionPermit,
     pub(super) idling: bool,
     bad_commands: u32,
-    opened_at: Instant,
+    pub(super) opened_at: Instant,
     memory_permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -208,23 +208,6 @@ impl ImapConnection {
         let account = self.session.mailbox().map(|mailbox| mailbox.0);
         tracing::info!(target: "security", ?account, cause = ?reason.to_string(), "IMAP session ended");
         self.out.writer.untagged(format_args!("BYE {}", reason.client_message()));
-    }
-
-    fn idle_timeout(&self) -> Duration {
-        Duration::from_secs(self.context.services.directory.integer(key::SESSION_IDLE))
-    }
-
-    /// Returns the time by which the client must send more input.
-    fn read_deadline(&self, since: Instant) -> Instant {
-        let timeouts = &self.context.timeouts;
-        if self.session.mailbox().is_none() {
-            return (since + timeouts.pre_login).min(self.opened_at + timeouts.login);
-        }
-        if self.framer.has_pending_input() {
-            Instant::now() + timeouts.read
-        } else {
-            since + self.idle_timeout()
-        }
     }
 
     /// Returns the time of the next keepalive response, if the client is in IDLE.

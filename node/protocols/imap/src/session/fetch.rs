@@ -14,7 +14,7 @@ use super::{
 };
 use crate::codec::{
     FetchArgs, FetchItem, PartialRange, RangeSet, ResponseCode, Section, SectionText, SequenceSet,
-    date, structure,
+    bodystructure, date,
 };
 
 /// The number of items that are loaded in one batch when their MIME structure is not needed.
@@ -185,25 +185,6 @@ impl<P: SessionBackend> ImapSession<P> {
             Response::Refused(refusal) => Err(refusal.into()),
             _ => Err(CommandError::unexpected_response()),
         }
-    }
-
-    /// Sends VANISHED (EARLIER) for the VANISHED modifier (RFC 7162 §3.2.6).
-    async fn report_vanished_earlier<W: ResponseStream>(
-        &mut self,
-        set: &SequenceSet,
-        since: u64,
-        out: &mut ResponseOutput<W>,
-    ) -> Result<(), CommandError> {
-        let vanished = self.changes_since(since).await?.vanished;
-        let requested = set.resolve(u32::MAX).unwrap_or_default();
-        // Messages that the client still believes to exist are reported with the next mailbox
-        // update instead.
-        let seq_map = self.load_seq_map().await?.uids();
-        let expunged = vanished.intersect(&requested).subtract(seq_map);
-        if !expunged.is_empty() {
-            out.writer.untagged(format_args!("VANISHED (EARLIER) {expunged}"));
-        }
-        Ok(())
     }
 
     /// Sets \Seen if the command reads the messages without PEEK. Returns the UIDs whose flags
@@ -377,15 +358,15 @@ fn write_metadata_item<W: ResponseStream>(
         }
         FetchItem::Envelope => {
             w.text("ENVELOPE ");
-            structure::write_envelope(w, &cached.envelope);
+            bodystructure::write_envelope(w, &cached.envelope);
         }
         FetchItem::Body => {
             w.text("BODY ");
-            structure::write_body(w, &cached.root, false);
+            bodystructure::write_body(w, &cached.root, false);
         }
         FetchItem::BodyStructure => {
             w.text("BODYSTRUCTURE ");
-            structure::write_body(w, &cached.root, true);
+            bodystructure::write_body(w, &cached.root, true);
         }
         _ => {}
     }

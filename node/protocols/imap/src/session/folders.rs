@@ -1,15 +1,10 @@
-//! The CREATE, DELETE, RENAME, SUBSCRIBE and APPEND commands, and the quota commands.
+//! The CREATE, DELETE, RENAME, SUBSCRIBE and UNSUBSCRIBE commands.
 
-use bytes::Bytes;
-use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, ShareAccess};
 use posthouse_mailbox::{MailboxView, activity_log::ActivityLogAction, ancestors};
-use posthouse_store::{FolderUse, Message, NewItem, Refusal, Request, Response};
+use posthouse_store::{FolderUse, Refusal, Request, Response};
 
-use super::{
-    CommandError, INBOX, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    flags, namespaces::OpenFolder,
-};
+use super::{CommandError, INBOX, ImapSession, OkResponse, SessionBackend, namespaces::OpenFolder};
 use crate::codec::ResponseCode;
 
 impl<P: SessionBackend> ImapSession<P> {
@@ -110,75 +105,5 @@ impl<P: SessionBackend> ImapSession<P> {
             Response::Refused(refusal) => Err(refusal.into()),
             _ => Ok(OkResponse::ok()),
         }
-    }
-
-    pub(super) async fn append(
-        &mut self,
-        raw_name: &str,
-        names: &[String],
-        date: Option<Timestamp>,
-        message: Bytes,
-    ) -> Result<OkResponse, CommandError> {
-        let location = self
-            .locate_with_access(raw_name, ShareAccess::Write)
-            .await
-            .map_err(CommandError::into_trycreate)?;
-        let (mailbox, folder) = (location.mailbox, location.name);
-        let flags = flags::parse(names)?;
-        let received = date.unwrap_or_else(|| self.backend.now());
-        let messages = vec![NewItem { message: Message(message), flags, received }];
-        let request = Request::Append { mailbox, folder, messages };
-        match self.call_store(request).await.map_err(CommandError::into_trycreate)? {
-            Response::Appended { folder, uid_validity, uids } => {
-                if self.selected() == Some((mailbox, folder)) {
-                    self.mark_dirty();
-                }
-                let uid = uids.first().copied().unwrap_or_default();
-                Ok(OkResponse::code(format!("APPENDUID {uid_validity} {uid}")))
-            }
-            _ => Err(CommandError::unexpected_response()),
-        }
-    }
-
-    pub(super) async fn quota<W: ResponseStream>(
-        &mut self,
-        root: &str,
-        out: &mut ResponseOutput<W>,
-    ) -> Result<OkResponse, CommandError> {
-        if !root.is_empty() {
-            return Err(CommandError::no(ResponseCode::NonExistent, "no such quota root"));
-        }
-        let mailbox = self.own_mailbox()?;
-        let Response::Quota { usage, quota } = self.call_store(Request::Quota { mailbox }).await?
-        else {
-            return Err(CommandError::unexpected_response());
-        };
-        let mut resources = Vec::new();
-        if let Some(limit) = quota.bytes {
-            // STORAGE is measured in units of 1,024 bytes.
-            resources.push(format!("STORAGE {} {}", usage.bytes.div_ceil(1024), limit / 1024));
-        }
-        if let Some(limit) = quota.items {
-            resources.push(format!("MESSAGE {} {limit}", usage.items));
-        }
-        out.writer.untagged(format_args!("QUOTA \"\" ({})", resources.join(" ")));
-        Ok(OkResponse::ok())
-    }
-
-    pub(super) async fn quota_root<W: ResponseStream>(
-        &mut self,
-        raw_name: &str,
-        out: &mut ResponseOutput<W>,
-    ) -> Result<OkResponse, CommandError> {
-        let opened = self.open(raw_name).await?;
-        out.writer.text("* QUOTAROOT ");
-        out.writer.mailbox(&self.decode_mailbox_name(raw_name)?);
-        // The quota usage of another account's mailbox is not disclosed.
-        if !opened.location.is_own() {
-            out.writer.text("\r\n");
-            return Ok(OkResponse::ok());
-        }
-        out.writer.text(" \"\"\r\n");
-        self.quota("", out).await
     }
 }

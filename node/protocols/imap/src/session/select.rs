@@ -5,9 +5,9 @@ use posthouse_store::{ItemParts, Request, Response};
 
 use super::{
     CommandError, FolderView, ImapSession, OkResponse, ResponseOutput, ResponseStream,
-    SessionBackend, namespaces::OpenFolder, sync::FolderChanges,
+    SessionBackend, namespaces::OpenFolder,
 };
-use crate::codec::{QresyncArgs, RangeSet, ResponseCode, SelectArgs};
+use crate::codec::{RangeSet, ResponseCode, SelectArgs};
 
 impl<P: SessionBackend> ImapSession<P> {
     pub(super) async fn select<W: ResponseStream>(
@@ -53,32 +53,6 @@ impl<P: SessionBackend> ImapSession<P> {
         }
         let code = if read_only { ResponseCode::ReadOnly } else { ResponseCode::ReadWrite };
         Ok(OkResponse::code(code.as_str()))
-    }
-
-    /// Reports the changes since the modseq in the QRESYNC parameter (RFC 7162 §3.2.5.1).
-    async fn resynchronise<W: ResponseStream>(
-        &mut self,
-        q: &QresyncArgs,
-        out: &mut ResponseOutput<W>,
-    ) -> Result<(), CommandError> {
-        self.load_seq_map().await?;
-        let uid_next = self.view()?.uid_next;
-        let FolderChanges { changed, vanished, .. } = self.changes_since(q.modseq).await?;
-        let existing_range = RangeSet::span(1, uid_next.saturating_sub(1));
-        let known = q
-            .known_uids
-            .as_ref()
-            .and_then(|set| set.resolve(u32::MAX))
-            .unwrap_or(existing_range.clone());
-        let expunged = vanished.intersect(&known).intersect(&existing_range);
-        if !expunged.is_empty() {
-            out.writer.untagged(format_args!("VANISHED (EARLIER) {expunged}"));
-        }
-        for item in changed.iter().filter(|item| known.contains(item.uid)) {
-            self.report_flags(item, out)?;
-            out.flush_if_full().await?;
-        }
-        Ok(())
     }
 
     pub(super) async fn close(&mut self, expunge: bool) -> Result<OkResponse, CommandError> {

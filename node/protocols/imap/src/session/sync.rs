@@ -1,59 +1,18 @@
 //! Reports changes in the selected folder to the client, at the points where the protocol allows
 //! it.
 
-use std::collections::BTreeMap;
-
 use posthouse_store::{Item, Request, Response};
 
 use super::{
-    CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend, view::SequenceMap,
+    CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend,
+    condstore_qresync::FolderChanges, view::SequenceMap,
 };
 use crate::codec::{RangeSet, SeqNumber, SequenceSet};
-
-/// All changes since a modseq.
-#[derive(Default)]
-pub(super) struct FolderChanges {
-    /// The changed items in ascending UID order, without duplicates.
-    pub(super) changed: Vec<Item>,
-    pub(super) vanished: RangeSet,
-    /// The modseq up to which the changes are complete.
-    pub(super) modseq: u64,
-}
 
 impl<P: SessionBackend> ImapSession<P> {
     async fn unreported_changes(&mut self) -> Result<FolderChanges, CommandError> {
         let since = self.view()?.modseq;
         self.changes_since(since).await
-    }
-
-    /// Loads all changes since a modseq. All pages are collected first, because a page can contain
-    /// a newer message before an older one.
-    pub(super) async fn changes_since(
-        &mut self,
-        since: u64,
-    ) -> Result<FolderChanges, CommandError> {
-        let (mailbox, folder) = self.require_selected()?;
-        let mut all = FolderChanges { modseq: since, ..FolderChanges::default() };
-        let mut items = BTreeMap::new();
-        loop {
-            let request = Request::Changes { mailbox, folder, since: all.modseq };
-            let (changed, vanished, modseq) = match self.backend.call(request).await? {
-                Response::Changes { changed, vanished, modseq } => (changed, vanished, modseq),
-                Response::Refused(_) => {
-                    return Err(CommandError::Bye("the selected mailbox is gone"));
-                }
-                _ => return Err(CommandError::unexpected_response()),
-            };
-            let is_last = changed.len() < Request::MAX_CHANGES || modseq <= all.modseq;
-            all.modseq = modseq;
-            all.vanished = all.vanished.union(&vanished.into());
-            items.extend(changed.into_iter().map(|item| (item.uid, item)));
-            if is_last {
-                items.retain(|uid, _| !all.vanished.contains(*uid));
-                all.changed = items.into_values().collect();
-                return Ok(all);
-            }
-        }
     }
 
     /// Returns the sequence numbers as the client knows them, loading them on first use.

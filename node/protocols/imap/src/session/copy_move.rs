@@ -1,17 +1,14 @@
-//! The COPY, MOVE and EXPUNGE commands.
+//! The COPY and MOVE commands (RFC 9051 §6.4.7, §6.4.8), with COPYUID (RFC 4315).
 
 use posthouse_directory::ShareAccess;
 use posthouse_mailbox::activity_log::ActivityLogAction;
-use posthouse_store::{Flags, FolderId, MailboxId, Query, Refusal, Request, Response, Uid};
+use posthouse_store::{Request, Response, Uid};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    cross_mailbox::CopyResult,
+    WRITE_BATCH_SIZE, cross_mailbox::CopyResult,
 };
 use crate::codec::{RangeSet, SequenceSet};
-
-/// The number of items that the store changes in one request.
-const BATCH_SIZE: u32 = Request::MAX_ITEMS_PER_WRITE as u32;
 
 fn is_successor(before: Uid, uid: Uid) -> bool {
     before.checked_add(1) == Some(uid)
@@ -83,7 +80,7 @@ impl<P: SessionBackend> ImapSession<P> {
         is_move: bool,
     ) -> Result<CopyResult, CommandError> {
         let (mailbox, folder) = self.require_selected()?;
-        let mut chunks = uids.chunks(BATCH_SIZE);
+        let mut chunks = uids.chunks(WRITE_BATCH_SIZE);
         if chunks.is_empty() {
             // An empty request still verifies that the target folder exists.
             chunks.push(RangeSet::default());
@@ -130,57 +127,6 @@ impl<P: SessionBackend> ImapSession<P> {
         // (RFC 6851 §4.3).
         if let Some(code) = self.transfer(uid, set, raw_name, true).await? {
             out.writer.untagged(format_args!("OK [{code}] moved"));
-        }
-        Ok(OkResponse::ok())
-    }
-
-    /// Expunges all messages with \Deleted, in batches if there are too many for one request.
-    pub(super) async fn expunge_all(
-        &mut self,
-        mailbox: MailboxId,
-        folder: FolderId,
-    ) -> Result<(), CommandError> {
-        let all = Request::Expunge { mailbox, folder, uids: None };
-        match self.backend.call(all).await? {
-            Response::Refused(Refusal::Limit(_)) => {}
-            Response::Refused(refusal) => return Err(refusal.into()),
-            _ => return Ok(()),
-        }
-        let query = Query::System(Flags::DELETED);
-        let Response::Found { uids, .. } =
-            self.call_store(Request::Search { mailbox, folder, query }).await?
-        else {
-            return Err(CommandError::unexpected_response());
-        };
-        self.expunge_in_batches(mailbox, folder, &uids.into()).await
-    }
-
-    async fn expunge_in_batches(
-        &mut self,
-        mailbox: MailboxId,
-        folder: FolderId,
-        uids: &RangeSet,
-    ) -> Result<(), CommandError> {
-        for chunk in uids.chunks(BATCH_SIZE) {
-            let uids = Some(chunk.into());
-            self.call_store(Request::Expunge { mailbox, folder, uids }).await?;
-        }
-        Ok(())
-    }
-
-    pub(super) async fn expunge(
-        &mut self,
-        set: Option<&SequenceSet>,
-    ) -> Result<OkResponse, CommandError> {
-        self.require_writable()?;
-        let (mailbox, folder) = self.require_selected()?;
-        self.mark_dirty();
-        match set {
-            None => self.expunge_all(mailbox, folder).await?,
-            Some(set) => {
-                let uids = self.resolve_uids(true, set).await?;
-                self.expunge_in_batches(mailbox, folder, &uids).await?;
-            }
         }
         Ok(OkResponse::ok())
     }
