@@ -3,6 +3,7 @@
 
 pub mod acl;
 pub mod bodystructure;
+mod char_classes;
 mod command;
 mod cursor;
 pub mod date;

@@ -38,7 +38,7 @@ use std::future::Future;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
 use posthouse_store::{
-    FolderId, MailboxId, PUBLIC_FOLDERS, Request, Response, SharedMailboxAuditEntry, StoreError,
+    FolderId, MailboxId, Request, Response, SharedMailboxAuditEntry, StoreError,
 };
 
 pub use output::{ClosedError, ResponseOutput, ResponseStream};
@@ -407,12 +407,7 @@ impl<P: SessionBackend> ImapSession<P> {
                 Ok(OkResponse::ok())
             }
             Command::Namespace => {
-                let (shared, public) = (namespaces::SHARED_NAMESPACE, PUBLIC_FOLDERS);
-                let others = match self.server_info.capabilities.supports_acl {
-                    true => format!(r#"(("{shared}/" "/")) (("{public}/" "/"))"#),
-                    false => "NIL NIL".to_owned(),
-                };
-                out.writer.untagged(format_args!(r#"NAMESPACE (("" "/")) {others}"#));
+                self.write_namespaces(out);
                 Ok(OkResponse::ok())
             }
             command => self.execute_mailbox_command(tag, command, out).await,

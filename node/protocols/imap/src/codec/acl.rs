@@ -1,11 +1,9 @@
-//! Parses the ACL commands (RFC 4314) and maps rights strings to access levels.
+//! The arguments of the ACL commands (RFC 4314), and the mapping of rights strings to access
+//! levels.
 
 use posthouse_directory::ShareAccess;
 
-use super::{
-    command::Command,
-    cursor::{Cursor, Result, syntax_error},
-};
+use super::cursor::{Result, syntax_error};
 
 /// Rights are tied (RFC 4314 §2.1.1): each access level consists of its own letters and those of
 /// all lower levels.
@@ -40,7 +38,7 @@ impl AclRights {
     /// The groups of tied rights that LISTRIGHTS reports as grantable.
     pub const TIED_GROUPS: &str = "lr swited kxca";
 
-    fn parse(text: &str) -> Result<Self> {
+    pub(super) fn parse(text: &str) -> Result<Self> {
         let sign = text.chars().next().filter(|c| matches!(c, '+' | '-'));
         let mut letters = String::new();
         for letter in text.chars().skip(usize::from(sign.is_some())) {
@@ -84,20 +82,6 @@ pub fn letters(access: Option<ShareAccess>) -> &'static str {
         Some(ShareAccess::Write) => "lrswited",
         Some(ShareAccess::Own) => "lrswitedkxca",
     }
-}
-
-pub(super) fn parse_command(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
-    let word = |c: &mut Cursor<'_>| c.space().and_then(|()| c.astring());
-    let mailbox_is_last = matches!(name, "GETACL" | "MYRIGHTS");
-    let mailbox = if mailbox_is_last { c.last_mailbox()? } else { c.mailbox()? };
-    let acl = match name {
-        "GETACL" => AclCommand::GetAcl,
-        "MYRIGHTS" => AclCommand::MyRights,
-        "LISTRIGHTS" => AclCommand::ListRights(word(c)?),
-        "DELETEACL" => AclCommand::SetAcl(word(c)?, AclRights::parse("")?),
-        _ => AclCommand::SetAcl(word(c)?, AclRights::parse(&word(c)?)?),
-    };
-    Ok(Command::Acl { mailbox, acl })
 }
 
 #[cfg(test)]

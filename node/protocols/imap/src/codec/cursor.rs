@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::{
+    char_classes::{is_astring_char, is_atom_char, is_login_char, is_name_char},
     frame::RawCommand,
     limits,
     sequence_set::{SeqNumber, SequenceSet},
@@ -28,28 +29,6 @@ pub(super) type Result<T> = std::result::Result<T, ParseError>;
 
 pub(super) fn syntax_error<T>(text: &'static str) -> Result<T> {
     Err(ParseError::Syntax(text))
-}
-
-/// atom-specials are `(`, `)`, `{`, SP, CTL, `%`, `*`, `"`, `\`, `]`.
-pub(super) const fn is_atom_char(byte: u8) -> bool {
-    matches!(byte, 0x21..=0x7e)
-        && !matches!(byte, b'(' | b')' | b'{' | b'%' | b'*' | b'"' | b'\\' | b']')
-}
-
-pub(super) const fn is_astring_char(byte: u8) -> bool {
-    is_atom_char(byte) || byte == b']'
-}
-
-/// Returns whether the byte is accepted in an unquoted mailbox name. LIST wildcards are accepted
-/// too.
-const fn is_name_char(byte: u8) -> bool {
-    is_astring_char(byte) || matches!(byte, b'%' | b'*') || byte >= 0x80
-}
-
-/// Returns whether the byte is accepted in an unquoted user name or password. The check is lenient,
-/// because some clients fail to quote special characters.
-const fn is_login_char(byte: u8) -> bool {
-    byte > b' ' && byte != 0x7f
 }
 
 /// A read position in a command. The cursor tolerates repeated and trailing spaces, which some

@@ -2,7 +2,10 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use super::limits::{self, CommandLimits};
+use super::{
+    char_classes::is_astring_char,
+    limits::{self, CommandLimits},
+};
 
 /// An unparsed command with its literals separated from the text. Each `{n}` CRLF in `text` refers
 /// to the next entry of `literals`.
@@ -277,8 +280,7 @@ pub(super) fn tag(text: &[u8]) -> Option<String> {
     let text = text.get(..text.len().min(limits::MAX_TAG + 1))?;
     let end = text.iter().position(|byte| *byte == b' ')?;
     let tag = text.get(..end)?;
-    let is_valid =
-        !tag.is_empty() && tag.iter().all(|b| super::cursor::is_astring_char(*b) && *b != b'+');
+    let is_valid = !tag.is_empty() && tag.iter().all(|b| is_astring_char(*b) && *b != b'+');
     is_valid.then(|| String::from_utf8_lossy(tag).into_owned())
 }
 

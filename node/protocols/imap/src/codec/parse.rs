@@ -3,7 +3,7 @@
 use posthouse_store::{FlagChange, FolderUse};
 
 use super::{
-    acl,
+    acl::{AclCommand, AclRights},
     command::{Command, QresyncArgs, SelectArgs, StoreArgs, TaggedCommand},
     cursor::{Cursor, ParseError, Result, syntax_error},
     date, fetch,
@@ -107,9 +107,7 @@ fn with_arguments(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
             c.space()?;
             Ok(Command::Status { mailbox, items: list::status_items(c)? })
         }
-        "GETACL" | "SETACL" | "DELETEACL" | "LISTRIGHTS" | "MYRIGHTS" => {
-            acl::parse_command(name, c)
-        }
+        "GETACL" | "SETACL" | "DELETEACL" | "LISTRIGHTS" | "MYRIGHTS" => parse_acl(name, c),
         "GETQUOTA" => Ok(Command::GetQuota { root: c.astring()? }),
         "GETQUOTAROOT" => Ok(Command::GetQuotaRoot { mailbox: c.last_mailbox()? }),
         "APPEND" => append(c),
@@ -317,4 +315,19 @@ fn store(c: &mut Cursor<'_>) -> Result<StoreArgs> {
         flags
     };
     Ok(StoreArgs { change, silent, flags, unchanged_since })
+}
+
+/// Parses the ACL commands (RFC 4314 §3).
+fn parse_acl(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
+    let word = |c: &mut Cursor<'_>| c.space().and_then(|()| c.astring());
+    let mailbox_is_last = matches!(name, "GETACL" | "MYRIGHTS");
+    let mailbox = if mailbox_is_last { c.last_mailbox()? } else { c.mailbox()? };
+    let acl = match name {
+        "GETACL" => AclCommand::GetAcl,
+        "MYRIGHTS" => AclCommand::MyRights,
+        "LISTRIGHTS" => AclCommand::ListRights(word(c)?),
+        "DELETEACL" => AclCommand::SetAcl(word(c)?, AclRights::parse("")?),
+        _ => AclCommand::SetAcl(word(c)?, AclRights::parse(&word(c)?)?),
+    };
+    Ok(Command::Acl { mailbox, acl })
 }

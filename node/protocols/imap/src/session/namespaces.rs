@@ -13,7 +13,7 @@ use posthouse_store::{
     Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal, Request, Response,
 };
 
-use super::{CommandError, ImapSession, SessionBackend};
+use super::{CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend};
 use crate::codec::ResponseCode;
 
 /// The namespace of the folders of other users and of shared mailboxes.
@@ -108,6 +108,16 @@ fn permission_denied() -> CommandError {
 }
 
 impl<P: SessionBackend> ImapSession<P> {
+    /// Sends the NAMESPACE response (RFC 2342 §5).
+    pub(super) fn write_namespaces<W: ResponseStream>(&self, out: &mut ResponseOutput<W>) {
+        let (shared, public) = (SHARED_NAMESPACE, PUBLIC_FOLDERS);
+        let others = match self.server_info.capabilities.supports_acl {
+            true => format!(r#"(("{shared}/" "/")) (("{public}/" "/"))"#),
+            false => "NIL NIL".to_owned(),
+        };
+        out.writer.untagged(format_args!(r#"NAMESPACE (("" "/")) {others}"#));
+    }
+
     fn mounts(&self) -> Vec<SharedMount> {
         let Some((directory, own)) = self.backend.directory().zip(self.mailbox) else {
             return Vec::new();
