@@ -7,6 +7,7 @@
 mod auth;
 mod command;
 mod input;
+mod starttls;
 mod transaction;
 
 use posthouse_mta::{AuthenticatedUser, Channel, EarlyRejection, Recipient, Transaction};
@@ -215,6 +216,36 @@ impl Session {
         }
     }
 
+    /// Supplies the result of the action that [`Session::advance`] returned last. A result that
+    /// does not match the action is ignored.
+    pub fn answer(&mut self, answer: ActionResult) {
+        match (std::mem::take(&mut self.state), answer) {
+            (SessionState::Authenticating, ActionResult::Auth(step)) => self.on_auth_step(step),
+            (SessionState::CheckingSender(mail), ActionResult::Checked(reply)) => {
+                self.sender_checked(*mail, reply);
+            }
+            (SessionState::Flushing, ActionResult::Checked(reply)) => self.reject(reply),
+            (SessionState::Resolving(transaction), ActionResult::Resolved(result)) => {
+                let recipient = std::mem::take(&mut self.pending_recipient);
+                if let Err(reply) = &result {
+                    self.record_rejection(&transaction.mail, vec![recipient], *reply);
+                }
+                self.resolved(transaction, result);
+            }
+            (SessionState::Accepting, ActionResult::Accepted(reply, id)) => {
+                self.accepted(reply, &id)
+            }
+            (SessionState::CheckingSender(mail), ActionResult::Rejected(refused)) => {
+                self.record_rejection(&mail, Vec::new(), refused.reply);
+                self.reject_with(refused.reply, refused.detail.as_deref());
+            }
+            (SessionState::Accepting, ActionResult::Rejected(refused)) => {
+                self.reject_with(refused.reply, refused.detail.as_deref());
+            }
+            (state, _) => self.state = state,
+        }
+    }
+
     /// Returns the pending output, which must be sent before more input is read.
     pub fn take_output(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.output)
@@ -271,19 +302,6 @@ impl Session {
             }
             _ => ExpectedInput::Line,
         }
-    }
-
-    /// Resets the session after the TLS handshake, discarding everything that the client sent
-    /// before it (RFC 3207 §4.2).
-    pub fn tls_started(&mut self, mechanisms: Vec<&'static str>) {
-        self.settings.tls = true;
-        self.settings.mechanisms = mechanisms;
-        self.buffer.clear();
-        self.lines = LineReader::default();
-        self.helo = None;
-        self.extended = false;
-        self.user = None;
-        self.state = SessionState::Idle;
     }
 
     /// Closes the session because the client timed out.

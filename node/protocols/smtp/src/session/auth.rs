@@ -4,7 +4,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_mta::AuthenticatedUser;
 use posthouse_smtp_proto::{Auth, Reply, decode_sasl};
 
-use super::{ActionResult, AuthStep, MAX_AUTH_FAILURES, Session, SessionAction, SessionState};
+use super::{AuthStep, MAX_AUTH_FAILURES, Session, SessionAction, SessionState};
 
 impl Session {
     /// Returns whether a mechanism is available. A -PLUS variant may be used even if only its base
@@ -80,36 +80,6 @@ impl Session {
         self.auth_failures += 1;
         if self.auth_failures >= MAX_AUTH_FAILURES && !matches!(self.state, SessionState::Closed) {
             self.close(Reply::TooManyErrors);
-        }
-    }
-
-    /// Supplies the result of the action that [`Session::advance`] returned last. A result that
-    /// does not match the action is ignored.
-    pub fn answer(&mut self, answer: ActionResult) {
-        match (std::mem::take(&mut self.state), answer) {
-            (SessionState::Authenticating, ActionResult::Auth(step)) => self.on_auth_step(step),
-            (SessionState::CheckingSender(mail), ActionResult::Checked(reply)) => {
-                self.sender_checked(*mail, reply);
-            }
-            (SessionState::Flushing, ActionResult::Checked(reply)) => self.reject(reply),
-            (SessionState::Resolving(transaction), ActionResult::Resolved(result)) => {
-                let recipient = std::mem::take(&mut self.pending_recipient);
-                if let Err(reply) = &result {
-                    self.record_rejection(&transaction.mail, vec![recipient], *reply);
-                }
-                self.resolved(transaction, result);
-            }
-            (SessionState::Accepting, ActionResult::Accepted(reply, id)) => {
-                self.accepted(reply, &id)
-            }
-            (SessionState::CheckingSender(mail), ActionResult::Rejected(refused)) => {
-                self.record_rejection(&mail, Vec::new(), refused.reply);
-                self.reject_with(refused.reply, refused.detail.as_deref());
-            }
-            (SessionState::Accepting, ActionResult::Rejected(refused)) => {
-                self.reject_with(refused.reply, refused.detail.as_deref());
-            }
-            (state, _) => self.state = state,
         }
     }
 }

@@ -98,27 +98,6 @@ impl Session {
         None
     }
 
-    fn start_tls(&mut self) -> Option<SessionAction> {
-        let settings = &self.settings;
-        let reply = match () {
-            () if settings.tls || !matches!(self.state, SessionState::Idle) => Reply::BadSequence,
-            () if !settings.tls_available => Reply::TlsUnavailable,
-            // Plaintext that is pipelined before the handshake could be an injection attack
-            // (RFC 3207 §6).
-            () if !self.buffer.is_empty() => {
-                self.close(Reply::PipelinedTls);
-                return None;
-            }
-            () => {
-                self.reply(Reply::ReadyForTls);
-                self.state = SessionState::StartingTls;
-                return Some(SessionAction::StartTls);
-            }
-        };
-        self.reject(reply);
-        None
-    }
-
     fn mail(&mut self, mut mail: MailFrom) -> Option<SessionAction> {
         let submission = self.settings.mode.is_submission();
         let reply = match () {

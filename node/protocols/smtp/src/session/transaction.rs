@@ -20,11 +20,11 @@ impl Session {
         };
         let checked = message.map_err(error_reply).and_then(|message| {
             let header = Header::parse(&message);
-            match header.bytes().len() {
-                length if length > MAX_HEADER => Err(Reply::HeaderTooLarge),
-                _ if header.hops() > self.settings.limits.max_hops => Err(Reply::Loop),
-                _ => Ok(message),
+            if header.bytes().len() > MAX_HEADER {
+                return Err(Reply::HeaderTooLarge);
             }
+            check_hop_count(&header, self.settings.limits.max_hops)?;
+            Ok(message)
         });
         match checked {
             Ok(message) => {
@@ -45,4 +45,9 @@ impl Session {
         (self.commands, self.errors) = (0, 0);
         self.reply_with(reply, Some(&format!("id {id}")));
     }
+}
+
+/// Detects a mail loop by the number of Received header fields (RFC 5321 §6.3).
+fn check_hop_count(header: &Header<'_>, max_hops: usize) -> Result<(), Reply> {
+    if header.hops() > max_hops { Err(Reply::Loop) } else { Ok(()) }
 }
