@@ -4,10 +4,10 @@
 //! or receives an authentication challenge.
 
 mod address_list;
-mod availability;
 mod collections;
 mod error;
 mod mounts;
+mod object_lookup;
 mod objects;
 mod post;
 mod principals;
@@ -15,6 +15,8 @@ mod properties;
 mod propfind;
 mod published;
 mod report;
+mod response_builder;
+mod schedule_outbox;
 mod view;
 mod viewer;
 mod workers;

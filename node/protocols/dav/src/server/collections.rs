@@ -9,9 +9,9 @@ use posthouse_store::{ObjectChange, Property, Request};
 
 use super::{
     DavContext, DavRequest,
+    address_list::is_address_list,
     error::DavError,
     multistatus,
-    propfind::is_address_list,
     view::{CollectionView, purpose, shared_folder_id},
 };
 use crate::codec::{

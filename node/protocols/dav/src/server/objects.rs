@@ -19,17 +19,14 @@ use posthouse_store::{
 
 use super::{
     DavContext, DavRequest,
+    address_list::is_address_list,
     error::DavError,
     properties::{
         content_etag, content_type, etag, format_schedule_tag, modified_seconds, schedule_tag,
     },
-    propfind::is_address_list,
     view::{CollectionView, DavCollection},
 };
-use crate::codec::{
-    DavPath, FailedCondition, HomeKind, http_date,
-    name::{CALDAV, CARDDAV, cal},
-};
+use crate::codec::{DavPath, FailedCondition, HomeKind, http_date, name::cal};
 
 const SCHEDULE_TAG: HeaderName = HeaderName::from_static("schedule-tag");
 
@@ -332,7 +329,3 @@ fn check_replaceable(
     }
     Ok(())
 }
-
-/// The properties that carry object data in reports.
-pub(super) const DATA_PROPERTIES: [(&str, &str); 2] =
-    [(CALDAV, "calendar-data"), (CARDDAV, "address-data")];

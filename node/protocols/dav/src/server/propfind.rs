@@ -1,19 +1,17 @@
 //! Handles PROPFIND.
 
-use std::{collections::HashSet, sync::Arc};
+use std::sync::Arc;
 
 use axum::response::Response;
-use posthouse_directory::AccountId;
 use posthouse_store::{Object, ObjectSelector, Request, Response as StoreResponse};
 
 use super::{
     DavContext, DavRequest,
-    address_list::{self, DirectoryCard},
+    address_list::{self, is_address_list},
     error::DavError,
     multistatus,
     properties::DavResource,
-    report::{ResponseBuilder, check_response_size},
-    view::CollectionView,
+    response_builder::{ResponseBuilder, check_response_size},
     viewer::Viewer,
 };
 use crate::codec::{
@@ -21,54 +19,6 @@ use crate::codec::{
 };
 
 impl DavContext {
-    /// Calls `visit` for each object in a folder that is visible to the viewer, reading in batches.
-    /// The objects include their content if `which` requests it.
-    pub(super) async fn fold_objects<S: Send + 'static>(
-        self: &Arc<Self>,
-        view: &CollectionView,
-        which: (ObjectSelector, bool),
-        state: S,
-        visit: impl Fn(&Self, &mut S, Object) -> Result<(), DavError> + Clone + Send + 'static,
-    ) -> Result<S, DavError> {
-        let context = self.clone();
-        self.service
-            .fold_objects(view, which, state, move |_, state, object| {
-                visit(&context, state, object)
-            })
-            .await
-    }
-
-    /// Maps the resource names that the viewer sees to the names in the store.
-    pub(super) async fn stored_names(
-        self: &Arc<Self>,
-        view: &CollectionView,
-        names: Vec<String>,
-    ) -> Result<Vec<String>, DavError> {
-        if view.masking_key.is_none() {
-            return Ok(names);
-        }
-        let state = (view.clone(), names.into_iter().collect::<HashSet<_>>(), Vec::new());
-        let found =
-            self.fold_objects(view, (ObjectSelector::All, false), state, |_, state, object| {
-                let (view, requested, found) = state;
-                if requested.contains(&view.visible_name(&object.row.name)) {
-                    found.push(object.row.name);
-                }
-                Ok(())
-            });
-        Ok(found.await?.2)
-    }
-
-    /// Returns the object with the resource name that the viewer sees.
-    pub(super) async fn fetch_object(
-        self: &Arc<Self>,
-        view: &CollectionView,
-        name: &str,
-    ) -> Result<Option<Object>, DavError> {
-        let which = ObjectSelector::Names(self.stored_names(view, vec![name.to_owned()]).await?);
-        Ok(self.fetch_batch(view, (which, true), String::new()).await?.0.pop())
-    }
-
     /// Loads the usage and quota of the viewer's mailbox, if a quota property is requested.
     async fn load_quota(&self, viewer: &mut Viewer, requested: &Propfind) -> Result<(), DavError> {
         let (Propfind::Properties(names) | Propfind::All(names)) = requested else { return Ok(()) };
@@ -189,19 +139,4 @@ impl DavContext {
         }
         Ok(())
     }
-
-    pub(super) fn address_list_card(
-        &self,
-        viewer: &Viewer,
-        name: &str,
-    ) -> Result<DirectoryCard, DavError> {
-        let id = name.strip_suffix(".vcf").and_then(|id| id.parse().ok());
-        let found = id.and_then(|id| self.directory_card(&viewer.account, AccountId(id)));
-        found.filter(|card| card.name == name).ok_or(DavError::Status(404))
-    }
-}
-
-/// Returns whether a collection is the global address list.
-pub(super) fn is_address_list(home: Home, slug: &str) -> bool {
-    home.kind == HomeKind::AddressBooks && slug == address_list::SLUG
 }

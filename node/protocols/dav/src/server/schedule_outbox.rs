@@ -1,4 +1,4 @@
-//! Free/busy requests and reports (RFC 4791 §7.10, RFC 6638 §5).
+//! Free/busy requests that are posted to the scheduling outbox (RFC 6638 §5).
 
 use std::sync::Arc;
 
@@ -9,11 +9,7 @@ use axum::{
 use futures_util::{StreamExt, stream};
 use posthouse_calendar::{MAX_FREE_BUSY_RANGE, is_cheap_data};
 use posthouse_directory::{AccountId, AccountKind};
-use posthouse_groupware::{
-    Calendar, email_address,
-    filter::TimeRange,
-    free_busy::{self, BusyPeriod},
-};
+use posthouse_groupware::{Calendar, email_address, filter::TimeRange, free_busy};
 
 use super::{DavContext, DavRequest, error::DavError, mounts::MAX_CONCURRENT_MAILBOXES};
 use crate::codec::{FailedCondition, name::cal, parse_utc_time, schedule_response};
@@ -95,15 +91,5 @@ impl DavContext {
         };
         let kind = [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
         Ok((kind, self.compute(is_cheap, write).await?).into_response())
-    }
-
-    /// Renders the response to a `free-busy-query` report.
-    pub(super) fn render_free_busy(&self, times: &[BusyPeriod], span: TimeRange) -> String {
-        let uid = posthouse_directory::new_id().to_string();
-        free_busy::render(
-            times,
-            span,
-            &free_busy::FreeBusyHeader { uid: &uid, now: self.now(), ..Default::default() },
-        )
     }
 }
