@@ -4,8 +4,9 @@
 //! or receives an authentication challenge.
 
 mod address_list;
-mod collections;
 mod error;
+mod etag;
+mod mkcalendar;
 mod mounts;
 mod object_lookup;
 mod objects;
@@ -13,6 +14,7 @@ mod post;
 mod principals;
 mod properties;
 mod propfind;
+mod proppatch;
 mod published;
 mod report;
 mod response_builder;

@@ -21,9 +21,8 @@ use super::{
     DavContext, DavRequest,
     address_list::is_address_list,
     error::DavError,
-    properties::{
-        content_etag, content_type, etag, format_schedule_tag, modified_seconds, schedule_tag,
-    },
+    etag::{content_etag, etag, format_schedule_tag, schedule_tag},
+    properties::{content_type, modified_seconds},
     view::{CollectionView, DavCollection},
 };
 use crate::codec::{DavPath, FailedCondition, HomeKind, http_date, name::cal};

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 
 use posthouse_directory::{AccountId, ShareAccess};
 use posthouse_groupware::MAX_SIZE;
-use posthouse_store::{BodyHash, FolderUse, Object, ObjectId, ObjectKind, Property};
+use posthouse_store::{FolderUse, Object, ObjectKind, Property};
 
 use super::{
     DavContext,
     address_list::{self, DirectoryCard},
+    etag::{etag, schedule_tag},
     principals::Principal,
     view::{CollectionView, DavCollection},
     viewer::Viewer,
@@ -45,31 +46,6 @@ const ALLPROP_PROPERTIES: &[StaticName] = &[
     cs::GET_CTAG,
     cal::SUPPORTED_CALENDAR_COMPONENT_SET,
 ];
-
-/// Returns the ETag of an object, which normally depends on its content rather than its
-/// modification time.
-pub(super) fn etag(view: &CollectionView, object: &Object) -> String {
-    match view.masking_key {
-        // A content hash would let a viewer with free/busy access confirm guesses about the
-        // content.
-        Some(_) => format!("\"{}{}\"", object.row.modseq, view.access_suffix()),
-        None => content_etag(view, object.body),
-    }
-}
-
-/// Returns the ETag for a content hash.
-pub(super) fn content_etag(view: &CollectionView, body: BodyHash) -> String {
-    let hash: String = body.0.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
-    format!("\"{hash}{}\"", view.access_suffix())
-}
-
-pub(super) fn schedule_tag(object: &Object) -> String {
-    format_schedule_tag(object.row.id, object.row.schedule)
-}
-
-pub(super) fn format_schedule_tag(id: ObjectId, schedule: u64) -> String {
-    format!("\"{}-{schedule}\"", id.0)
-}
 
 pub(super) fn content_type(kind: ObjectKind) -> &'static str {
     match kind {

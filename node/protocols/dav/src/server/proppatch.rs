@@ -1,22 +1,15 @@
-//! Creates calendars and address books, and changes their properties.
+//! Handles PROPPATCH (RFC 4918 §9.2) for calendars and address books.
 
-use axum::{
-    http::{StatusCode, header},
-    response::{IntoResponse, Response},
-};
+use axum::response::Response;
 use posthouse_directory::ShareAccess;
 use posthouse_store::{ObjectChange, Property, Request};
 
 use super::{
-    DavContext, DavRequest,
-    address_list::is_address_list,
-    error::DavError,
-    multistatus,
-    view::{CollectionView, purpose, shared_folder_id},
+    DavContext, DavRequest, address_list::is_address_list, error::DavError, multistatus,
+    view::CollectionView,
 };
 use crate::codec::{
-    CollectionType, DavPath, Element, HomeKind, Mkcol, Multistatus, PropertyChange, PropertyValue,
-    Proppatch, XmlName,
+    DavPath, Element, Multistatus, PropertyChange, PropertyValue, Proppatch, XmlName,
     name::{apple, cal, card, cs, dav},
 };
 
@@ -30,7 +23,7 @@ const PER_USER_PROPERTIES: &[(&str, &str)] = &[
 ];
 
 /// Returns whether a property is computed by the server and cannot be set.
-fn is_protected(name: &XmlName) -> bool {
+pub(super) fn is_protected(name: &XmlName) -> bool {
     [
         dav::GET_ETAG,
         dav::GET_CONTENT_LENGTH,
@@ -57,7 +50,7 @@ fn is_protected(name: &XmlName) -> bool {
 
 /// Converts a property to its stored form: text for the display name, and the client's XML for all
 /// others.
-fn to_stored_property(element: &Element) -> (String, String) {
+pub(super) fn to_stored_property(element: &Element) -> (String, String) {
     match element.name == dav::DISPLAY_NAME {
         true => (Property::NAME.to_owned(), element.text().into_owned()),
         false => (element.name.to_string(), element.to_xml()),
@@ -65,65 +58,6 @@ fn to_stored_property(element: &Element) -> (String, String) {
 }
 
 impl DavContext {
-    /// Handles MKCALENDAR and MKCOL.
-    pub(super) async fn mkcol(
-        &self,
-        request: DavRequest,
-        is_calendar: bool,
-    ) -> Result<Response, DavError> {
-        let DavPath::Collection(home, slug) = &request.path else {
-            return Err(DavError::Status(403));
-        };
-        // The slugs of the global address list and of shared folders are reserved.
-        if is_address_list(*home, slug) {
-            return Err(DavError::Status(405));
-        }
-        if shared_folder_id(slug).is_some() {
-            return Err(DavError::Status(403));
-        }
-        let mkcol = Mkcol::parse(&request.body, is_calendar)?;
-        let is_allowed = match (mkcol.collection_type, home.kind) {
-            (CollectionType::Calendar, HomeKind::Calendars)
-            | (CollectionType::AddressBook, HomeKind::AddressBooks) => true,
-            // A plain MKCOL creates the kind of collection that the home contains.
-            (CollectionType::Plain, _) => !is_calendar,
-            _ => false,
-        };
-        if !is_allowed {
-            let name = match home.kind {
-                HomeKind::Calendars => cal::CALENDAR_COLLECTION_LOCATION_OK,
-                HomeKind::AddressBooks => card::ADDRESSBOOK_COLLECTION_LOCATION_OK,
-            };
-            return Err(crate::codec::RequestError::from(name).into());
-        }
-        let mut properties: Vec<Property> = mkcol
-            .properties
-            .iter()
-            .filter(|element| !is_protected(&element.name))
-            .map(|element| {
-                let (name, value) = to_stored_property(element);
-                Property { viewer: None, name, value: Some(value) }
-            })
-            .collect();
-        if !properties.iter().any(|one| one.name == Property::NAME) {
-            let (name, value) = (Property::NAME.to_owned(), Some(slug.clone()));
-            properties.push(Property { viewer: None, name, value });
-        }
-        let mut components: Vec<String> =
-            mkcol.components.iter().map(|name| name.to_ascii_uppercase()).collect();
-        if home.kind == HomeKind::Calendars {
-            if components.is_empty() {
-                components = ["VEVENT", "VTODO", "VJOURNAL"].map(str::to_owned).to_vec();
-            }
-            let (name, value) = (Property::COMPONENTS.to_owned(), Some(components.join(",")));
-            properties.push(Property { viewer: None, name, value });
-        }
-        let purpose = purpose(home.kind, &components)?;
-        let change = ObjectChange::CreateFolder { purpose, slug: slug.clone(), properties };
-        self.request(Request::ChangeObjects { mailbox: request.viewer.mailbox(), change }).await?;
-        Ok((StatusCode::CREATED, [(header::CACHE_CONTROL, "no-cache")]).into_response())
-    }
-
     /// Handles PROPPATCH. The changes are applied atomically.
     pub(super) async fn proppatch(&self, request: DavRequest) -> Result<Response, DavError> {
         let Proppatch(changes) = Proppatch::parse(&request.body)?;

@@ -1,0 +1,30 @@
+//! The ETag (RFC 9110 §8.8.3) and the Schedule-Tag (RFC 6638 §3.2.10) of an object.
+
+use posthouse_store::{BodyHash, Object, ObjectId};
+
+use super::view::CollectionView;
+
+/// Returns the ETag of an object, which normally depends on its content rather than its
+/// modification time.
+pub(super) fn etag(view: &CollectionView, object: &Object) -> String {
+    match view.masking_key {
+        // A content hash would let a viewer with free/busy access confirm guesses about the
+        // content.
+        Some(_) => format!("\"{}{}\"", object.row.modseq, view.access_suffix()),
+        None => content_etag(view, object.body),
+    }
+}
+
+/// Returns the ETag for a content hash.
+pub(super) fn content_etag(view: &CollectionView, body: BodyHash) -> String {
+    let hash: String = body.0.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    format!("\"{hash}{}\"", view.access_suffix())
+}
+
+pub(super) fn schedule_tag(object: &Object) -> String {
+    format_schedule_tag(object.row.id, object.row.schedule)
+}
+
+pub(super) fn format_schedule_tag(id: ObjectId, schedule: u64) -> String {
+    format!("\"{}-{schedule}\"", id.0)
+}

@@ -1,0 +1,81 @@
+//! Handles MKCALENDAR (RFC 4791 §5.3.1) and extended MKCOL (RFC 5689), which create calendars and
+//! address books.
+
+use axum::{
+    http::{StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use posthouse_store::{ObjectChange, Property, Request};
+
+use super::{
+    DavContext, DavRequest,
+    address_list::is_address_list,
+    error::DavError,
+    proppatch::{is_protected, to_stored_property},
+    view::{purpose, shared_folder_id},
+};
+use crate::codec::{
+    CollectionType, DavPath, HomeKind, Mkcol,
+    name::{cal, card},
+};
+
+impl DavContext {
+    /// Handles MKCALENDAR and MKCOL.
+    pub(super) async fn mkcol(
+        &self,
+        request: DavRequest,
+        is_calendar: bool,
+    ) -> Result<Response, DavError> {
+        let DavPath::Collection(home, slug) = &request.path else {
+            return Err(DavError::Status(403));
+        };
+        // The slugs of the global address list and of shared folders are reserved.
+        if is_address_list(*home, slug) {
+            return Err(DavError::Status(405));
+        }
+        if shared_folder_id(slug).is_some() {
+            return Err(DavError::Status(403));
+        }
+        let mkcol = Mkcol::parse(&request.body, is_calendar)?;
+        let is_allowed = match (mkcol.collection_type, home.kind) {
+            (CollectionType::Calendar, HomeKind::Calendars)
+            | (CollectionType::AddressBook, HomeKind::AddressBooks) => true,
+            // A plain MKCOL creates the kind of collection that the home contains.
+            (CollectionType::Plain, _) => !is_calendar,
+            _ => false,
+        };
+        if !is_allowed {
+            let name = match home.kind {
+                HomeKind::Calendars => cal::CALENDAR_COLLECTION_LOCATION_OK,
+                HomeKind::AddressBooks => card::ADDRESSBOOK_COLLECTION_LOCATION_OK,
+            };
+            return Err(crate::codec::RequestError::from(name).into());
+        }
+        let mut properties: Vec<Property> = mkcol
+            .properties
+            .iter()
+            .filter(|element| !is_protected(&element.name))
+            .map(|element| {
+                let (name, value) = to_stored_property(element);
+                Property { viewer: None, name, value: Some(value) }
+            })
+            .collect();
+        if !properties.iter().any(|one| one.name == Property::NAME) {
+            let (name, value) = (Property::NAME.to_owned(), Some(slug.clone()));
+            properties.push(Property { viewer: None, name, value });
+        }
+        let mut components: Vec<String> =
+            mkcol.components.iter().map(|name| name.to_ascii_uppercase()).collect();
+        if home.kind == HomeKind::Calendars {
+            if components.is_empty() {
+                components = ["VEVENT", "VTODO", "VJOURNAL"].map(str::to_owned).to_vec();
+            }
+            let (name, value) = (Property::COMPONENTS.to_owned(), Some(components.join(",")));
+            properties.push(Property { viewer: None, name, value });
+        }
+        let purpose = purpose(home.kind, &components)?;
+        let change = ObjectChange::CreateFolder { purpose, slug: slug.clone(), properties };
+        self.request(Request::ChangeObjects { mailbox: request.viewer.mailbox(), change }).await?;
+        Ok((StatusCode::CREATED, [(header::CACHE_CONTROL, "no-cache")]).into_response())
+    }
+}
