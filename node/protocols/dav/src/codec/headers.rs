@@ -2,6 +2,21 @@
 
 use super::error::RequestError;
 
+/// The names of the headers that [`DavHeaders`] represents.
+const KNOWN_HEADERS: &[&str] = &[
+    "if",
+    "if-match",
+    "if-none-match",
+    "if-schedule-tag-match",
+    "depth",
+    "prefer",
+    "brief",
+    "overwrite",
+    "destination",
+    "schedule-reply",
+    "timeout",
+];
+
 /// The parsed DAV headers of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DavHeaders {
@@ -78,67 +93,58 @@ impl DavHeaders {
         };
         for (name, value) in headers {
             let name = name.to_ascii_lowercase();
-            let known = matches!(
-                name.as_str(),
-                "if" | "if-match"
-                    | "if-none-match"
-                    | "if-schedule-tag-match"
-                    | "depth"
-                    | "prefer"
-                    | "brief"
-                    | "overwrite"
-                    | "destination"
-                    | "schedule-reply"
-                    | "timeout"
-            );
-            if !known {
-                continue;
-            }
-            let bad = RequestError::Malformed("A header is not right.");
-            let value = std::str::from_utf8(value).map_err(|_| bad.clone())?.trim();
-            let is = |word: &str| value.eq_ignore_ascii_case(word);
-            match name.as_str() {
-                "if" => {
-                    let lists = parse_if_header(value).ok_or(bad)?;
-                    found.preconditions.if_lists.get_or_insert_default().extend(lists);
-                }
-                "if-match" => {
-                    merge_tags(&mut found.preconditions.if_match, parse_tags(value).ok_or(bad)?)
-                }
-                "if-none-match" => merge_tags(
-                    &mut found.preconditions.if_none_match,
-                    parse_tags(value).ok_or(bad)?,
-                ),
-                "if-schedule-tag-match" => {
-                    found.preconditions.schedule_tag = Some(value.trim_matches('"').to_owned());
-                }
-                "depth" => {
-                    found.depth = Some(match value {
-                        "0" => Depth::Zero,
-                        "1" => Depth::One,
-                        _ if is("infinity") => Depth::Infinity,
-                        _ => return Err(bad),
-                    });
-                }
-                "prefer" => {
-                    for preference in value.split([',', ';']) {
-                        let preference = preference.replace([' ', '"'], "").to_ascii_lowercase();
-                        found.minimal |= preference == "return=minimal";
-                        found.representation |= preference == "return=representation";
-                    }
-                }
-                "brief" => found.minimal |= is("t"),
-                "overwrite" => found.overwrite = !is("f"),
-                "destination" => found.destination = Some(value.to_owned()),
-                "schedule-reply" => found.schedule_reply = !is("f"),
-                _ => {
-                    let seconds =
-                        |preference: &str| preference.trim().strip_prefix("Second-")?.parse().ok();
-                    found.timeout = value.split(',').find_map(seconds);
-                }
+            if KNOWN_HEADERS.contains(&name.as_str()) {
+                found.add(&name, value)?;
             }
         }
         Ok(found)
+    }
+
+    /// Adds one of the [`KNOWN_HEADERS`].
+    fn add(&mut self, name: &str, value: &[u8]) -> Result<(), RequestError> {
+        let bad = RequestError::Malformed("A header is not right.");
+        let value = std::str::from_utf8(value).map_err(|_| bad.clone())?.trim();
+        let is = |word: &str| value.eq_ignore_ascii_case(word);
+        match name {
+            "if" => {
+                let lists = parse_if_header(value).ok_or(bad)?;
+                self.preconditions.if_lists.get_or_insert_default().extend(lists);
+            }
+            "if-match" => {
+                merge_tags(&mut self.preconditions.if_match, parse_tags(value).ok_or(bad)?)
+            }
+            "if-none-match" => {
+                merge_tags(&mut self.preconditions.if_none_match, parse_tags(value).ok_or(bad)?)
+            }
+            "if-schedule-tag-match" => {
+                self.preconditions.schedule_tag = Some(value.trim_matches('"').to_owned());
+            }
+            "depth" => {
+                self.depth = Some(match value {
+                    "0" => Depth::Zero,
+                    "1" => Depth::One,
+                    _ if is("infinity") => Depth::Infinity,
+                    _ => return Err(bad),
+                });
+            }
+            "prefer" => {
+                for preference in value.split([',', ';']) {
+                    let preference = preference.replace([' ', '"'], "").to_ascii_lowercase();
+                    self.minimal |= preference == "return=minimal";
+                    self.representation |= preference == "return=representation";
+                }
+            }
+            "brief" => self.minimal |= is("t"),
+            "overwrite" => self.overwrite = !is("f"),
+            "destination" => self.destination = Some(value.to_owned()),
+            "schedule-reply" => self.schedule_reply = !is("f"),
+            _ => {
+                let seconds =
+                    |preference: &str| preference.trim().strip_prefix("Second-")?.parse().ok();
+                self.timeout = value.split(',').find_map(seconds);
+            }
+        }
+        Ok(())
     }
 }
 

@@ -147,21 +147,7 @@ impl Report {
                 requested: RequestedProperties::from_element(root)?,
                 hrefs: root.child_texts(dav::HREF),
             },
-            dav::SYNC_COLLECTION => {
-                let word = |name| root.child((DAV, name)).map(|one| one.text().trim().to_owned());
-                Self::SyncCollection {
-                    requested: RequestedProperties::from_element(root)?,
-                    token: word("sync-token").filter(|token| !token.is_empty()),
-                    infinite: match word("sync-level").as_deref() {
-                        None | Some("1") => false,
-                        Some("infinite" | "infinity") => true,
-                        Some(_) => {
-                            return Err(RequestError::Malformed("The level is 1 or infinite."));
-                        }
-                    },
-                    limit: limit(root, DAV)?,
-                }
-            }
+            dav::SYNC_COLLECTION => Self::parse_sync_collection(root)?,
             cal::FREE_BUSY_QUERY => Self::FreeBusyQuery(range(root)?),
             dav::EXPAND_PROPERTY => Self::ExpandProperty(parse_expanded(root, &mut 0)?),
             dav::PRINCIPAL_PROPERTY_SEARCH => Self::PrincipalPropertySearch {
@@ -171,22 +157,40 @@ impl Report {
                 all_principals: root.child((DAV, "apply-to-principal-collection-set")).is_some(),
             },
             dav::PRINCIPAL_SEARCH_PROPERTY_SET => Self::PrincipalSearchPropertySet,
-            dav::PRINCIPAL_MATCH => {
-                let property = root.child((DAV, "principal-property"));
-                let property = property.map(|one| one.children().next());
-                let missing = RequestError::Malformed("The property of the principal is missing.");
-                Self::PrincipalMatch {
-                    requested: RequestedProperties::from_element(root)?,
-                    property: match property {
-                        Some(one) => Some(one.ok_or(missing)?.name.clone()),
-                        None => None,
-                    },
-                }
-            }
+            dav::PRINCIPAL_MATCH => Self::parse_principal_match(root)?,
             dav::ACL_PRINCIPAL_PROP_SET => {
                 Self::AclPrincipalPropSet(RequestedProperties::from_element(root)?)
             }
             _ => return Err(dav::SUPPORTED_REPORT.into()),
+        })
+    }
+
+    fn parse_sync_collection(root: &Element) -> Result<Self, RequestError> {
+        let word = |name| root.child((DAV, name)).map(|one| one.text().trim().to_owned());
+        Ok(Self::SyncCollection {
+            requested: RequestedProperties::from_element(root)?,
+            token: word("sync-token").filter(|token| !token.is_empty()),
+            infinite: match word("sync-level").as_deref() {
+                None | Some("1") => false,
+                Some("infinite" | "infinity") => true,
+                Some(_) => {
+                    return Err(RequestError::Malformed("The level is 1 or infinite."));
+                }
+            },
+            limit: limit(root, DAV)?,
+        })
+    }
+
+    fn parse_principal_match(root: &Element) -> Result<Self, RequestError> {
+        let property = root.child((DAV, "principal-property"));
+        let property = property.map(|one| one.children().next());
+        let missing = RequestError::Malformed("The property of the principal is missing.");
+        Ok(Self::PrincipalMatch {
+            requested: RequestedProperties::from_element(root)?,
+            property: match property {
+                Some(one) => Some(one.ok_or(missing)?.name.clone()),
+                None => None,
+            },
         })
     }
 }

@@ -247,7 +247,7 @@ impl DavContext {
                 _ => false,
             }
         } else {
-            self.copy_object(&object, (&view, &target), &target_path.2, (&request, is_copy)).await?
+            self.copy_object(&object, &view, &target, &target_path.2, &request, is_copy).await?
         };
         Ok(if is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response())
     }
@@ -257,9 +257,11 @@ impl DavContext {
     async fn copy_object(
         self: &Arc<Self>,
         object: &Object,
-        (view, target): (&CollectionView, &CollectionView),
+        view: &CollectionView,
+        target: &CollectionView,
         name: &str,
-        (request, is_copy): (&DavRequest, bool),
+        request: &DavRequest,
+        is_copy: bool,
     ) -> Result<bool, DavError> {
         let (from, is_shared, original) = (view.clone(), target.access.is_some(), object.clone());
         let copy = move |_: &Self| {

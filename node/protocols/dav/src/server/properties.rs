@@ -98,15 +98,14 @@ impl DavContext {
         resource: &DavResource<'a>,
         name: (&str, &str),
     ) -> Option<PropertyValue<'a>> {
-        // These properties are common to all resources.
         match name {
-            dav::CURRENT_USER_PRINCIPAL => return Some(hrefs(&[DavPath::Principal(viewer.id())])),
-            dav::PRINCIPAL_COLLECTION_SET => return Some(hrefs(&[DavPath::Principals])),
-            dav::SUPPORTED_PRIVILEGE_SET => return Some(PropertyValue::AllPrivileges),
+            dav::CURRENT_USER_PRINCIPAL => Some(hrefs(&[DavPath::Principal(viewer.id())])),
+            dav::PRINCIPAL_COLLECTION_SET => Some(hrefs(&[DavPath::Principals])),
+            dav::SUPPORTED_PRIVILEGE_SET => Some(PropertyValue::AllPrivileges),
             dav::CURRENT_USER_PRIVILEGE_SET => {
-                return Some(PropertyValue::Privileges(privileges(resource)));
+                Some(PropertyValue::Privileges(privileges(resource)))
             }
-            dav::OWNER => return Some(PropertyValue::Hrefs(vec![owner_href(viewer, resource)])),
+            dav::OWNER => Some(PropertyValue::Hrefs(vec![owner_href(viewer, resource)])),
             dav::QUOTA_USED_BYTES | dav::QUOTA_AVAILABLE_BYTES => {
                 // The quota usage of other users' mailboxes is not disclosed.
                 let is_own = matches!(
@@ -116,10 +115,19 @@ impl DavContext {
                 let (used, limit) = viewer.quota.filter(|_| is_own)?;
                 let bytes =
                     if name == dav::QUOTA_USED_BYTES { used } else { limit?.saturating_sub(used) };
-                return Some(bytes.to_string().into());
+                Some(bytes.to_string().into())
             }
-            _ => {}
+            _ => self.resource_property(viewer, resource, name),
         }
+    }
+
+    /// Returns a property that only some kinds of resource have.
+    fn resource_property<'a>(
+        &self,
+        viewer: &Viewer,
+        resource: &DavResource<'a>,
+        name: (&str, &str),
+    ) -> Option<PropertyValue<'a>> {
         match resource {
             DavResource::Root | DavResource::Principals => match name {
                 dav::RESOURCE_TYPE => Some(PropertyValue::Names(vec![dav::COLLECTION])),
@@ -143,25 +151,7 @@ impl DavContext {
                 cal::SUPPORTED_CALENDAR_COMPONENT_SETS if home.kind == HomeKind::Calendars => None,
                 _ => None,
             },
-            DavResource::Inbox => match name {
-                dav::RESOURCE_TYPE => {
-                    Some(PropertyValue::Names(vec![dav::COLLECTION, cal::SCHEDULE_INBOX]))
-                }
-                dav::DISPLAY_NAME => Some("Inbox".into()),
-                cal::SCHEDULE_DEFAULT_CALENDAR_URL => {
-                    let home = viewer.home(HomeKind::Calendars);
-                    Some(hrefs(&[DavPath::Collection(home, "calendar".to_owned())]))
-                }
-                // The inbox is always empty, because invitations are added directly to the
-                // calendar.
-                dav::SYNC_TOKEN | cs::GET_CTAG => Some("urn:posthouse:inbox:0".into()),
-                dav::SUPPORTED_REPORT_SET => Some(PropertyValue::Reports(vec![
-                    cal::CALENDAR_QUERY,
-                    cal::CALENDAR_MULTIGET,
-                    dav::SYNC_COLLECTION,
-                ])),
-                _ => None,
-            },
+            DavResource::Inbox => inbox_property(viewer, name),
             DavResource::Outbox => match name {
                 dav::RESOURCE_TYPE => {
                     Some(PropertyValue::Names(vec![dav::COLLECTION, cal::SCHEDULE_OUTBOX]))
@@ -170,19 +160,7 @@ impl DavContext {
                 _ => None,
             },
             DavResource::Folder(view) => self.folder_property(viewer, view, name),
-            DavResource::Object(view, object) => match name {
-                dav::RESOURCE_TYPE => Some(PropertyValue::Empty),
-                dav::GET_ETAG => Some(etag(view, object).into()),
-                dav::GET_CONTENT_TYPE => Some(content_type(object.row.facts.kind).into()),
-                dav::GET_CONTENT_LENGTH if view.access.is_none() => {
-                    Some(object.size.to_string().into())
-                }
-                dav::GET_LAST_MODIFIED => Some(http_date(modified_seconds(object)).into()),
-                cal::SCHEDULE_TAG if view.home_kind() == HomeKind::Calendars => {
-                    Some(schedule_tag(object).into())
-                }
-                _ => None,
-            },
+            DavResource::Object(view, object) => object_property(view, object, name),
             DavResource::AddressList(token) => match name {
                 dav::RESOURCE_TYPE => {
                     Some(PropertyValue::Names(vec![dav::COLLECTION, card::ADDRESSBOOK]))
@@ -212,34 +190,8 @@ impl DavContext {
     ) -> Option<PropertyValue<'a>> {
         let is_calendar = view.home_kind() == HomeKind::Calendars;
         Some(match name {
-            dav::RESOURCE_TYPE => {
-                let mut kinds = vec![dav::COLLECTION];
-                kinds.push(if is_calendar { cal::CALENDAR } else { card::ADDRESSBOOK });
-                match view.access {
-                    Some(_) => kinds.push(cs::SHARED),
-                    None if self
-                        .directory
-                        .folder_shares(view.owner, view.folder.id.0)
-                        .is_empty() => {}
-                    None => kinds.push(cs::SHARED_OWNER),
-                }
-                PropertyValue::Names(kinds)
-            }
-            dav::DISPLAY_NAME => {
-                let own = view.folder.property(Property::NAME).unwrap_or(&view.slug);
-                match view.access {
-                    // The owner's name is appended, unless the viewer has renamed the folder.
-                    Some(_) if !has_per_user_value(view, Property::NAME) => {
-                        match self.directory.account(view.owner).filter(|one| !one.is_public()) {
-                            Some(owner) => {
-                                format!("{own} ({})", owner.display_name_or_login()).into()
-                            }
-                            None => own.into(),
-                        }
-                    }
-                    _ => own.into(),
-                }
-            }
+            dav::RESOURCE_TYPE => self.folder_resource_type(view),
+            dav::DISPLAY_NAME => self.folder_display_name(view),
             dav::SYNC_TOKEN | cs::GET_CTAG => view.sync_token().into(),
             dav::SUPPORTED_REPORT_SET => supported_reports(view.home_kind()),
             cal::SUPPORTED_CALENDAR_COMPONENT_SET if is_calendar => {
@@ -286,6 +238,32 @@ impl DavContext {
                 PropertyValue::Raw(stored.into())
             }
         })
+    }
+
+    fn folder_resource_type(&self, view: &CollectionView) -> PropertyValue<'static> {
+        let is_calendar = view.home_kind() == HomeKind::Calendars;
+        let mut kinds = vec![dav::COLLECTION];
+        kinds.push(if is_calendar { cal::CALENDAR } else { card::ADDRESSBOOK });
+        match view.access {
+            Some(_) => kinds.push(cs::SHARED),
+            None if self.directory.folder_shares(view.owner, view.folder.id.0).is_empty() => {}
+            None => kinds.push(cs::SHARED_OWNER),
+        }
+        PropertyValue::Names(kinds)
+    }
+
+    fn folder_display_name<'a>(&self, view: &'a CollectionView) -> PropertyValue<'a> {
+        let own = view.folder.property(Property::NAME).unwrap_or(&view.slug);
+        match view.access {
+            // The owner's name is appended, unless the viewer has renamed the folder.
+            Some(_) if !has_per_user_value(view, Property::NAME) => {
+                match self.directory.account(view.owner).filter(|one| !one.is_public()) {
+                    Some(owner) => format!("{own} ({})", owner.display_name_or_login()).into(),
+                    None => own.into(),
+                }
+            }
+            _ => own.into(),
+        }
     }
 
     fn sharees(&self, view: &CollectionView) -> Vec<Sharee> {
@@ -394,6 +372,46 @@ fn privileges(resource: &DavResource<'_>) -> Vec<StaticName> {
         all.extend([dav::WRITE, dav::WRITE_PROPERTIES, dav::READ_ACL, dav::WRITE_ACL]);
     }
     all
+}
+
+fn inbox_property<'a>(viewer: &Viewer, name: (&str, &str)) -> Option<PropertyValue<'a>> {
+    match name {
+        dav::RESOURCE_TYPE => {
+            Some(PropertyValue::Names(vec![dav::COLLECTION, cal::SCHEDULE_INBOX]))
+        }
+        dav::DISPLAY_NAME => Some("Inbox".into()),
+        cal::SCHEDULE_DEFAULT_CALENDAR_URL => {
+            let home = viewer.home(HomeKind::Calendars);
+            Some(hrefs(&[DavPath::Collection(home, "calendar".to_owned())]))
+        }
+        // The inbox is always empty, because invitations are added directly to the
+        // calendar.
+        dav::SYNC_TOKEN | cs::GET_CTAG => Some("urn:posthouse:inbox:0".into()),
+        dav::SUPPORTED_REPORT_SET => Some(PropertyValue::Reports(vec![
+            cal::CALENDAR_QUERY,
+            cal::CALENDAR_MULTIGET,
+            dav::SYNC_COLLECTION,
+        ])),
+        _ => None,
+    }
+}
+
+fn object_property<'a>(
+    view: &CollectionView,
+    object: &Object,
+    name: (&str, &str),
+) -> Option<PropertyValue<'a>> {
+    match name {
+        dav::RESOURCE_TYPE => Some(PropertyValue::Empty),
+        dav::GET_ETAG => Some(etag(view, object).into()),
+        dav::GET_CONTENT_TYPE => Some(content_type(object.row.facts.kind).into()),
+        dav::GET_CONTENT_LENGTH if view.access.is_none() => Some(object.size.to_string().into()),
+        dav::GET_LAST_MODIFIED => Some(http_date(modified_seconds(object)).into()),
+        cal::SCHEDULE_TAG if view.home_kind() == HomeKind::Calendars => {
+            Some(schedule_tag(object).into())
+        }
+        _ => None,
+    }
 }
 
 fn principal_property<'a>(

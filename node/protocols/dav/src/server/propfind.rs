@@ -7,11 +7,12 @@ use posthouse_store::{Object, ObjectSelector, Request, Response as StoreResponse
 
 use super::{
     DavContext, DavRequest,
-    address_list::{self, is_address_list},
+    address_list::{self, GlobalAddressList, is_address_list},
     error::DavError,
     multistatus,
     properties::DavResource,
     response_builder::{ResponseBuilder, check_response_size},
+    view::CollectionView,
     viewer::Viewer,
 };
 use crate::codec::{
@@ -69,39 +70,15 @@ impl DavContext {
                 let book = self.address_list(&viewer.account).await?;
                 add(&path, &DavResource::AddressList(&book.token));
                 if with_members {
-                    let home = *home;
-                    let all = move |context: &Self| {
-                        for card in &book.cards {
-                            let results = context.property_results(
-                                &viewer,
-                                &DavResource::AddressListCard(card),
-                                &requested,
-                            );
-                            response
-                                .add_properties(&address_list::href(home, &card.name), &results);
-                            check_response_size(&response)?;
-                        }
-                        Ok(response)
-                    };
-                    response = self.compute(false, all).await?;
+                    response =
+                        self.list_address_list(viewer, *home, book, requested, response).await?;
                 }
             }
             DavPath::Collection(home, slug) => {
                 let view = self.find_collection(&viewer, *home, slug).await?;
                 add(&path, &DavResource::Folder(&view));
                 if with_members {
-                    let requested = RequestedProperties::new(requested);
-                    let builder = ResponseBuilder {
-                        response,
-                        ..self.response_builder(&viewer, &view, requested, false)
-                    };
-                    let add = |context: &Self, builder: &mut ResponseBuilder, object: Object| {
-                        builder.add_object(context, &object, None)
-                    };
-                    response = self
-                        .fold_objects(&view, (ObjectSelector::All, false), builder, add)
-                        .await?
-                        .response;
+                    response = self.list_objects(&viewer, &view, requested, response).await?;
                 }
             }
             DavPath::Object(home, slug, name) if is_address_list(*home, slug) => {
@@ -115,6 +92,45 @@ impl DavContext {
             }
         }
         Ok(multistatus(response.finish()))
+    }
+
+    async fn list_objects(
+        self: &Arc<Self>,
+        viewer: &Viewer,
+        view: &CollectionView,
+        requested: Propfind,
+        response: Multistatus,
+    ) -> Result<Multistatus, DavError> {
+        let requested = RequestedProperties::new(requested);
+        let builder =
+            ResponseBuilder { response, ..self.response_builder(viewer, view, requested, false) };
+        let add = |context: &Self, builder: &mut ResponseBuilder, object: Object| {
+            builder.add_object(context, &object, None)
+        };
+        Ok(self.fold_objects(view, (ObjectSelector::All, false), builder, add).await?.response)
+    }
+
+    async fn list_address_list(
+        self: &Arc<Self>,
+        viewer: Viewer,
+        home: Home,
+        book: Arc<GlobalAddressList>,
+        requested: Propfind,
+        mut response: Multistatus,
+    ) -> Result<Multistatus, DavError> {
+        let all = move |context: &Self| {
+            for card in &book.cards {
+                let results = context.property_results(
+                    &viewer,
+                    &DavResource::AddressListCard(card),
+                    &requested,
+                );
+                response.add_properties(&address_list::href(home, &card.name), &results);
+                check_response_size(&response)?;
+            }
+            Ok(response)
+        };
+        self.compute(false, all).await
     }
 
     async fn list_home(
