@@ -13,7 +13,8 @@ mod tests;
 use std::future::Future;
 
 use bytes::Bytes;
-use posthouse_store::{MailboxId, Request, Response, StoreError};
+use posthouse_mailbox::MailboxView;
+use posthouse_store::{Request, Response, StoreError};
 
 use maildrop::{Maildrop, MaildropMessage};
 pub use output::{ClosedError, ResponseOutput, ResponseStream};
@@ -85,10 +86,10 @@ impl<P: SessionBackend> Pop3Session<P> {
     /// the lock. The list of messages stays fixed for the rest of the session.
     pub async fn open<W: ResponseStream>(
         &mut self,
-        mailbox: MailboxId,
+        view: &MailboxView,
         out: &mut ResponseOutput<W>,
     ) -> Result<(), CommandError> {
-        let maildrop = Maildrop::load(&self.backend, mailbox).await?;
+        let maildrop = Maildrop::load(&self.backend, view).await?;
         let (count, size) = maildrop.total();
         out.writer.ok(format_args!("{count} messages ({size} octets)"));
         self.maildrop = Some(maildrop);

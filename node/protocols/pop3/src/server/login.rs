@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use posthouse_auth::{AuthError, Base64Driver, Base64Step, Identity, SaslProfile};
 use posthouse_directory::key;
+use posthouse_mailbox::MailboxView;
 use posthouse_store::MailboxId;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -88,12 +89,12 @@ impl Pop3Connection {
             self.out.writer.err(Some(ResponseCode::SysTemp), refused);
             return Ok(false);
         }
-        let mailbox = MailboxId(account.0);
-        let Ok(lock) = self.context.locks.acquire(mailbox).await else {
+        let view = MailboxView::for_owner(identity.account.clone());
+        let Ok(lock) = self.context.locks.acquire(view.mailbox()).await else {
             self.out.writer.err(Some(ResponseCode::InUse), "another session has the mailbox");
             return Ok(true);
         };
-        if let Err(error) = self.session.open(mailbox, &mut self.out).await {
+        if let Err(error) = self.session.open(&view, &mut self.out).await {
             lock.release().await;
             error.write_response(&mut self.out.writer)?;
             return Ok(true);

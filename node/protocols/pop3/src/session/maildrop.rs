@@ -1,6 +1,8 @@
 //! The maildrop (RFC 1939 §5): the contents of the INBOX at the start of the session.
 
 use bytes::Bytes;
+use posthouse_directory::ShareAccess;
+use posthouse_mailbox::MailboxView;
 use posthouse_store::{
     FlagChange, Flags, Folder, FolderId, Item, ItemParts, MailboxId, Refusal, Request, Response,
     Uid, UidSet,
@@ -34,9 +36,14 @@ impl Maildrop {
     /// \Deleted are omitted, because the user has deleted them.
     pub(super) async fn load<P: SessionBackend>(
         backend: &P,
-        mailbox: MailboxId,
+        view: &MailboxView,
     ) -> Result<Self, CommandError> {
+        let mailbox = view.mailbox();
         let folder = find_inbox(backend, mailbox).await?;
+        // POP3 has no read-only mode, so a session needs the right to delete messages.
+        if view.folder_access(&folder) < Some(ShareAccess::Write) {
+            return Err(Refusal::NoSuchFolder.into());
+        }
         let (folder, uid_validity) = (folder.id, folder.uid_validity);
         let mut maildrop = Self { mailbox, folder, uid_validity, messages: Vec::new() };
         let mut from = 1;

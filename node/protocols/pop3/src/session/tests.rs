@@ -1,10 +1,13 @@
 //! Session tests without I/O, using an in-memory folder and a vector for output.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, DomainId, User,
+};
 use posthouse_store::{BodyHash, Flags, Folder, FolderId, FolderUse, Item, Refusal, UidSet};
 
 use super::*;
@@ -154,6 +157,23 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }
 
+fn owner_view() -> MailboxView {
+    MailboxView::for_owner(Arc::new(Account {
+        id: AccountId(uuid::Uuid::from_u128(1)),
+        domain: DomainId::default(),
+        name: "anna".into(),
+        display_name: String::new(),
+        addresses: vec![],
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
+        published: true,
+        description: String::new(),
+        kind: AccountKind::User(User::default()),
+        created: Timestamp(0),
+        changed: Timestamp(0),
+    }))
+}
+
 struct TestSession<'a> {
     session: Pop3Session<&'a FakeStore>,
     out: ResponseOutput<Vec<u8>>,
@@ -169,8 +189,7 @@ impl<'a> TestSession<'a> {
 
     fn open(store: &'a FakeStore) -> Self {
         let mut test = Self::new(store);
-        let mailbox = MailboxId(uuid::Uuid::from_u128(1));
-        block_on(test.session.open(mailbox, &mut test.out)).unwrap();
+        block_on(test.session.open(&owner_view(), &mut test.out)).unwrap();
         test
     }
 
@@ -380,8 +399,7 @@ fn unavailable_store_and_memory_shortage_are_temporary_errors() {
     let response = test.command("QUIT");
     assert!(response.starts_with("-ERR [SYS/TEMP]") && test.is_closed, "{response}");
     let mut late = TestSession::new(&store);
-    let mailbox = MailboxId(uuid::Uuid::from_u128(1));
-    let opened = block_on(late.session.open(mailbox, &mut late.out));
+    let opened = block_on(late.session.open(&owner_view(), &mut late.out));
     assert!(
         matches!(opened, Err(CommandError::Refused(Some(ResponseCode::SysTemp), _))),
         "{opened:?}"
