@@ -12,6 +12,7 @@ use flate2::{Compression, write::GzEncoder};
 use parking_lot::Mutex;
 
 use crate::{
+    escape::escape_markup,
     headers,
     ui_routing::{AdminPort, UiRoute},
 };
@@ -121,8 +122,7 @@ fn page(text: &str, bootstrap_json: &str) -> Response {
 
 /// Escapes text for use as an HTML attribute value.
 fn escape_attribute(text: &str) -> String {
-    let special = [('&', "&amp;"), ('"', "&quot;"), ('\'', "&#39;"), ('<', "&lt;"), ('>', "&gt;")];
-    special.into_iter().fold(text.to_owned(), |text, (one, written)| text.replace(one, written))
+    escape_markup(text).replace('\'', "&#39;")
 }
 
 /// Serves a static file. Names under `assets/` contain a content hash, so those files can be cached

@@ -12,6 +12,8 @@ use axum::{
 };
 use posthouse_net::xml::Element;
 
+use crate::escape::escape_markup;
+
 /// The IMAP port with implicit TLS.
 pub(crate) const IMAPS_PORT: u16 = 993;
 /// The submission port with implicit TLS.
@@ -36,11 +38,7 @@ pub fn autodiscover_router(host: &str) -> Router {
     ] {
         router = router.route(path, any(autodiscover));
     }
-    router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(escape_xml(host))
-}
-
-fn escape_xml(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(escape_markup(host))
 }
 
 /// Returns the domain in `?emailaddress=`, or an empty string.
@@ -102,7 +100,7 @@ async fn autodiscover(State(host): State<String>, request_body: Bytes) -> Respon
     }
     let address = Element::parse_lenient(&request_body).ok().as_ref().and_then(email_address);
     let address = address.filter(|address| !address.contains(['"', '>'])).unwrap_or_default();
-    let address = escape_xml(&address);
+    let address = escape_markup(&address);
     let protocol = |kind: &str, port: u16| {
         format!(
             "<Protocol><Type>{kind}</Type><Server>{host}</Server><Port>{port}</Port><LoginName>{address}</LoginName>\

@@ -9,6 +9,7 @@
 mod assets;
 mod autodiscover;
 mod dav;
+mod escape;
 pub mod headers;
 mod idle_timeout;
 mod kdc_proxy;
