@@ -2,11 +2,13 @@
 //! related clients, and Autodiscover for Outlook. The response is the same for every address, so it
 //! does not reveal which users exist. No password is required.
 
+mod autoconfig;
+
 use axum::{
     Router,
     body::Bytes,
     extract::{DefaultBodyLimit, State},
-    http::{Uri, header},
+    http::header,
     response::{IntoResponse, Response},
     routing::{any, get},
 };
@@ -27,8 +29,8 @@ const XML: [(header::HeaderName, &str); 1] =
 /// port 80. `host` is this node's name as clients know it.
 pub fn autodiscover_router(host: &str) -> Router {
     let mut router = Router::new()
-        .route("/mail/config-v1.1.xml", get(autoconfig))
-        .route("/.well-known/autoconfig/mail/config-v1.1.xml", get(autoconfig));
+        .route("/mail/config-v1.1.xml", get(autoconfig::client_config))
+        .route("/.well-known/autoconfig/mail/config-v1.1.xml", get(autoconfig::client_config));
     // Clients differ in how they capitalise the path.
     for path in [
         "/autodiscover/autodiscover.xml",
@@ -39,47 +41,6 @@ pub fn autodiscover_router(host: &str) -> Router {
         router = router.route(path, any(autodiscover));
     }
     router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(escape_markup(host))
-}
-
-/// Returns the domain in `?emailaddress=`, or an empty string.
-fn domain(uri: &Uri) -> String {
-    let query = uri.query().unwrap_or_default().replace("%40", "@");
-    let address = query.split('&').find_map(|part| part.strip_prefix("emailaddress="));
-    let domain = address.and_then(|address| address.rsplit_once('@')).map(|(_, domain)| domain);
-    let plain = |c: char| c.is_ascii_alphanumeric() || c == '.' || c == '-';
-    domain.filter(|domain| domain.chars().all(plain)).unwrap_or_default().to_lowercase()
-}
-
-async fn autoconfig(State(host): State<String>, uri: Uri) -> Response {
-    let domain = domain(&uri);
-    let domain = if domain.is_empty() { "%EMAILDOMAIN%".to_owned() } else { domain };
-    let server = |element: &str, kind: &str, port: u16, socket: &str| {
-        format!(
-            "    <{element} type=\"{kind}\">\n      <hostname>{host}</hostname>\n      <port>{port}</port>\n      \
-             <socketType>{socket}</socketType>\n      <username>%EMAILADDRESS%</username>\n      \
-             <authentication>password-cleartext</authentication>\n    </{element}>\n"
-        )
-    };
-    let servers = [
-        server("incomingServer", "imap", IMAPS_PORT, "SSL"),
-        server("incomingServer", "pop3", 995, "SSL"),
-        server("outgoingServer", "smtp", SUBMISSIONS_PORT, "SSL"),
-        server("outgoingServer", "smtp", 587, "STARTTLS"),
-    ]
-    .concat();
-    let dav = |element: &str, kind: &str| {
-        format!(
-            "  <{element} type=\"{kind}\">\n    <username>%EMAILADDRESS%</username>\n    \
-             <authentication>http-basic</authentication>\n    <serverURL>https://{host}/dav/</serverURL>\n  </{element}>\n"
-        )
-    };
-    let others = dav("addressBook", "carddav") + &dav("calendar", "caldav");
-    let text = format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<clientConfig version=\"1.1\">\n  <emailProvider id=\"{domain}\">\n    \
-         <domain>{domain}</domain>\n    <displayName>{domain}</displayName>\n    \
-         <displayShortName>{domain}</displayShortName>\n{servers}  </emailProvider>\n{others}</clientConfig>\n"
-    );
-    (XML, text).into_response()
 }
 
 /// Returns the text of the first `EMailAddress` element, at any depth and in any namespace.
