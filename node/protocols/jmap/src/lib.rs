@@ -6,15 +6,16 @@
 #![forbid(unsafe_code)]
 
 pub mod codec;
+mod endpoints;
 mod groupware;
 mod mail;
 mod sending;
 mod server;
 
-pub use mail::RemoteImageClient;
+pub use endpoints::{method_names, router};
 #[doc(hidden)]
 pub use mail::fuzz as fuzz_message;
-pub use server::{ClientIp, JmapContext, JmapSharedState, method_names, router};
+pub use server::{ClientIp, JmapContext, JmapSharedState, RemoteImageClient};
 
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]

@@ -17,7 +17,7 @@ mod query;
 mod sharing;
 mod view;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     middleware::map_response,
@@ -27,7 +27,6 @@ use posthouse_directory::key;
 use serde_json::{Value, json};
 
 pub(crate) use mail_account::MailAccount;
-pub use view::RemoteImageClient;
 
 use crate::{
     codec::{ChangesRequest, Object},
@@ -36,6 +35,9 @@ use crate::{
 
 const CORE: &str = "urn:ietf:params:jmap:core";
 const MAIL: &str = "urn:ietf:params:jmap:mail";
+
+/// The maximum time to wait for a concurrency permit.
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 macro_rules! method {
     ($name:literal, $capability:expr, $run:path) => {

@@ -1,25 +1,18 @@
-//! The JMAP HTTP server, which serves requests from the mailbox store.
-//!
-//! The caller provides the listener and authentication. A request must carry an [`Identity`]
-//! extension, or it is rejected with status 401.
+//! The parts of the server that all methods use: the node services, the authenticated user, the
+//! accounts and the concurrency limits.
 
 mod account;
-mod api;
 mod call;
+mod image_client;
 mod limiter;
-mod push;
-mod registry;
-mod session;
+mod method_group;
 
 use std::{net::IpAddr, sync::Arc};
 
 use axum::{
-    Router,
-    extract::{FromRequestParts, Request},
+    extract::FromRequestParts,
     http::{StatusCode, header, request::Parts},
-    middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
-    routing::{get, post},
 };
 use posthouse_auth::Identity;
 use posthouse_calendar::CalendarService;
@@ -30,10 +23,9 @@ use serde_json::json;
 
 pub(crate) use account::{JmapAccount, Viewer};
 pub(crate) use call::{MethodCall, MethodResult};
-pub(crate) use registry::{Method, MethodGroup, TypeStatesResult};
-
-/// The minimum cluster level at which JMAP is served.
-const MIN_LEVEL_JMAP: u32 = 11;
+pub use image_client::RemoteImageClient;
+pub(crate) use limiter::ConcurrencyLimit;
+pub(crate) use method_group::{Method, MethodGroup, TypeStatesResult};
 
 /// The node services that the JMAP server depends on.
 pub struct JmapContext {
@@ -51,7 +43,7 @@ pub struct JmapContext {
     pub submission_service: Arc<dyn posthouse_store::SubmissionService>,
     pub shared: JmapSharedState,
     /// Fetches the remote images that messages refer to.
-    pub image_client: Arc<dyn crate::RemoteImageClient>,
+    pub image_client: Arc<dyn RemoteImageClient>,
 }
 
 /// The state that is shared between requests.
@@ -62,43 +54,6 @@ pub struct JmapSharedState {
 
 /// The client's IP address. It is passed as a request extension, like the [`Identity`].
 pub type ClientIp = IpAddr;
-
-/// Returns the router for `/jmap/` and `/.well-known/jmap`.
-pub fn router(context: Arc<JmapContext>) -> Router {
-    let mut router = Router::new()
-        .route("/.well-known/jmap", get(session::handle_session))
-        .route("/jmap/session", get(session::handle_session))
-        .route("/jmap/api", post(api::handle_request))
-        .route("/jmap/events", get(push::handle_event_source));
-    for group in registry::METHOD_GROUPS {
-        router = (group.routes)(router);
-    }
-    router
-        .route_layer(from_fn_with_state(context.stores.clone(), require_cluster_level))
-        .with_state(context)
-}
-
-/// Returns the names of all methods, for tests that must cover every method.
-#[doc(hidden)]
-pub fn method_names() -> Vec<&'static str> {
-    registry::METHOD_GROUPS
-        .iter()
-        .flat_map(|group| group.methods)
-        .map(|method| method.name)
-        .collect()
-}
-
-async fn require_cluster_level(
-    stores: axum::extract::State<Stores>,
-    request: Request,
-    next: Next,
-) -> Response {
-    if stores.level() < MIN_LEVEL_JMAP && request.extensions().get::<Identity>().is_some() {
-        let detail = "some nodes run a program that knows no JMAP: update them all";
-        return problem_response(StatusCode::SERVICE_UNAVAILABLE, detail);
-    }
-    next.run(request).await
-}
 
 /// Builds a response with a problem details body (RFC 7807).
 pub(crate) fn problem_response(status: StatusCode, detail: &str) -> Response {

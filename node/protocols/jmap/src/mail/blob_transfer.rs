@@ -1,6 +1,6 @@
 //! Blob upload and download (RFC 8620 §6.1, §6.2).
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use axum::{
     Json,
@@ -15,14 +15,12 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::{MailAccount, blobs, max_message_size, message::sniff_inline_type};
+use super::{MailAccount, PERMIT_TIMEOUT, blobs, max_message_size, message::sniff_inline_type};
 use crate::{
     codec::{MethodError, RequestError, limits},
     server::{JmapContext, Viewer, problem_response},
 };
 
-/// The maximum time to wait for a concurrency permit.
-pub(super) const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// A Content Security Policy under which content has an opaque origin and runs no scripts, however
 /// the browser interprets it.
 pub(super) const SANDBOX_CSP: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src 'self'; frame-ancestors 'self'";

@@ -3,7 +3,7 @@
 use posthouse_directory::AccountId;
 use uuid::Uuid;
 
-use super::blob_transfer::PERMIT_TIMEOUT;
+use super::PERMIT_TIMEOUT;
 use crate::{
     codec::MethodError,
     server::{JmapContext, Viewer},

@@ -20,7 +20,6 @@ use serde::Deserialize;
 pub(super) use document::{
     ViewDocument, ViewOptions, find_image_references, quoted_html, single_line_text,
 };
-pub use image_proxy::RemoteImageClient;
 pub(super) use image_proxy::handle_remote_image;
 pub(super) use images::{ImageReferences, MessageLocation};
 

@@ -13,14 +13,13 @@ use axum::{
     http::{self, StatusCode, Uri, header},
     response::{IntoResponse, Response},
 };
-use futures_util::future::BoxFuture;
 use posthouse_filter::addresses::is_public;
 
 use super::{find_image_references, images};
 use crate::{
     mail::{
-        MailAccount,
-        blob_transfer::{PERMIT_TIMEOUT, SANDBOX_CSP},
+        MailAccount, PERMIT_TIMEOUT,
+        blob_transfer::SANDBOX_CSP,
         blobs,
         blocking::run_blocking,
         message::{ParsedMessage, sniff_inline_type},
@@ -31,21 +30,6 @@ use crate::{
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_IMAGE_SIZE: usize = 10_000_000;
 const MAX_REDIRECTS: usize = 3;
-
-/// The HTTP client for remote images. It performs no access checks; this module does.
-pub trait RemoteImageClient: Send + Sync {
-    /// Resolves a host name to its IP addresses.
-    fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Vec<IpAddr>>;
-
-    /// Sends a GET request to exactly this address. The client follows no redirects and aborts
-    /// after `max_bytes` bytes.
-    fn get(
-        &self,
-        address: SocketAddr,
-        uri: Uri,
-        max_bytes: usize,
-    ) -> BoxFuture<'_, Option<http::Response<Bytes>>>;
-}
 
 pub(crate) async fn handle_remote_image(
     State(context): State<Arc<JmapContext>>,

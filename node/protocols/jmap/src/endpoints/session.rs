@@ -10,8 +10,11 @@ use axum::{
 use posthouse_directory::key;
 use serde_json::{Value, json};
 
-use super::{JmapAccount, JmapContext, Viewer, registry};
-use crate::codec::{Object, limits};
+use super::METHOD_GROUPS;
+use crate::{
+    codec::{Object, limits},
+    server::{JmapAccount, JmapContext, Viewer},
+};
 
 pub(super) const CORE: &str = "urn:ietf:params:jmap:core";
 
@@ -48,12 +51,12 @@ impl JmapContext {
             "maxObjectsInSet": limits::MAX_OBJECTS_IN_SET,
             "collationAlgorithms": ["i;unicode-casemap"],
         });
-        let others = registry::METHOD_GROUPS.iter().flat_map(|group| (group.capabilities)(self));
+        let others = METHOD_GROUPS.iter().flat_map(|group| (group.capabilities)(self));
         others.chain([(CORE, core)]).map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
     pub(super) fn account_capabilities(&self, viewer: &Viewer, account: &JmapAccount) -> Object {
-        let all = registry::METHOD_GROUPS
+        let all = METHOD_GROUPS
             .iter()
             .flat_map(|group| (group.account_capabilities)(self, viewer, account));
         all.chain([(CORE, json!({}))]).map(|(name, value)| (name.to_owned(), value)).collect()

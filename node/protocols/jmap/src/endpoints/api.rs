@@ -11,12 +11,10 @@ use axum::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    JmapContext, MethodCall, MethodResult, Viewer, limiter::ConcurrencyLimit, problem_response,
-    registry, session::CORE,
-};
-use crate::codec::{
-    Invocation, MethodError, MethodResponses, Object, Request, RequestError, limits,
+use super::{METHOD_GROUPS, session::CORE};
+use crate::{
+    codec::{Invocation, MethodError, MethodResponses, Object, Request, RequestError, limits},
+    server::{ConcurrencyLimit, JmapContext, MethodCall, MethodResult, Viewer, problem_response},
 };
 
 const REQUEST_LIMIT: ConcurrencyLimit = ("requests", limits::MAX_CONCURRENT);
@@ -134,7 +132,7 @@ impl MethodCall {
         if name == "Core/echo" && is_used(CORE) {
             return Ok(arguments.into());
         }
-        let mut methods = registry::METHOD_GROUPS.iter().flat_map(|group| group.methods);
+        let mut methods = METHOD_GROUPS.iter().flat_map(|group| group.methods);
         let method = methods.find(|method| method.name == name && is_used(method.capability));
         let method = method.ok_or_else(|| MethodError::new("unknownMethod", ""))?;
         let account = match arguments.get("accountId").and_then(Value::as_str) {

@@ -26,9 +26,8 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use super::{
-    JmapAccount, JmapContext, Viewer, limiter::ConcurrencyLimit, problem_response, registry,
-};
+use super::METHOD_GROUPS;
+use crate::server::{ConcurrencyLimit, JmapAccount, JmapContext, Viewer, problem_response};
 
 const EVENT_SOURCE_LIMIT: ConcurrencyLimit = ("listeners", 16);
 /// The delay that combines a burst of changes into one event.
@@ -206,7 +205,7 @@ impl EventStream {
         self.next_poll = None;
         for mailbox in std::mem::take(&mut self.dirty) {
             let Some(account) = self.accounts.get(&mailbox) else { continue };
-            for group in registry::METHOD_GROUPS {
+            for group in METHOD_GROUPS {
                 let Ok(states) = (group.states)(&self.context, &self.viewer, account, &wants).await
                 else {
                     self.dirty.insert(mailbox);

@@ -1,5 +1,4 @@
-//! The registry of method groups. Each group provides capabilities, methods, push states and
-//! routes.
+//! A group of methods, with its capabilities, push states and routes.
 
 use std::sync::Arc;
 
@@ -8,13 +7,7 @@ use futures_util::future::BoxFuture;
 use serde_json::Value;
 
 use super::{JmapAccount, JmapContext, MethodCall, MethodResult, Viewer};
-use crate::{
-    codec::{MethodError, Object},
-    groupware, mail, sending,
-};
-
-pub(super) const METHOD_GROUPS: [&MethodGroup; 3] =
-    [&mail::METHOD_GROUP, &sending::METHOD_GROUP, &groupware::METHOD_GROUP];
+use crate::codec::{MethodError, Object};
 
 /// Pairs of type name and state string.
 pub(crate) type TypeStatesResult = Result<Vec<(&'static str, String)>, MethodError>;
