@@ -187,13 +187,13 @@ pub struct SetResponse(Object);
 impl SetResponse {
     /// Adds the result of a creation: the server-set properties, including `id`, or the error.
     pub fn created(&mut self, name: &str, outcome: Result<Value, SetError>) {
-        self.insert_result(("created", "notCreated"), name, outcome);
+        self.insert_result("created", "notCreated", name, outcome);
     }
 
     /// Adds the result of an update: the properties that the server changed beyond the patch (null
     /// if there are none), or the error.
     pub fn updated(&mut self, id: &str, outcome: Result<Value, SetError>) {
-        self.insert_result(("updated", "notUpdated"), id, outcome);
+        self.insert_result("updated", "notUpdated", id, outcome);
     }
 
     /// Adds the result of destroying a record.
@@ -204,13 +204,14 @@ impl SetResponse {
                     all.push(json!(id));
                 }
             }
-            Err(error) => self.insert_result(("destroyed", "notDestroyed"), id, Err(error)),
+            Err(error) => self.insert_result("destroyed", "notDestroyed", id, Err(error)),
         }
     }
 
     fn insert_result(
         &mut self,
-        (success_key, failure_key): (&str, &str),
+        success_key: &str,
+        failure_key: &str,
         id: &str,
         outcome: Result<Value, SetError>,
     ) {

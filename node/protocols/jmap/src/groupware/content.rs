@@ -119,7 +119,8 @@ fn content_differs(kind: RecordKind, old: &Value, new: &Value) -> bool {
 pub(super) fn change_content(
     service: &CalendarService,
     reader: &RecordReader,
-    (object, id): (&StoredObject, RecordId),
+    object: &StoredObject,
+    id: RecordId,
     patch: Option<&Object>,
 ) -> Result<ContentChange, SetError> {
     let now = service.now();

@@ -21,6 +21,10 @@ use crate::{
 /// The maximum length of a folder name in bytes.
 const MAX_NAME_LEN: usize = 255;
 
+fn is_valid_name(name: &str) -> bool {
+    (1..=MAX_NAME_LEN).contains(&name.len()) && !name.contains(char::is_control)
+}
+
 fn description_property(kind: RecordKind) -> PropertyName {
     if kind == RecordKind::Card {
         property::ADDRESS_BOOK_DESCRIPTION
@@ -169,8 +173,10 @@ async fn find_folder(
 /// access if the folder belongs to another user.
 fn changed_properties(
     call: &MethodCall,
-    (kind, access): (RecordKind, Option<ShareAccess>),
-    (old, new): (&Value, &Value),
+    kind: RecordKind,
+    access: Option<ShareAccess>,
+    old: &Value,
+    new: &Value,
 ) -> Result<Vec<Property>, SetError> {
     let names = [old, new].into_iter().filter_map(Value::as_object).flat_map(Object::keys);
     let names: std::collections::BTreeSet<&String> =
@@ -194,14 +200,8 @@ fn changed_properties(
         let written = value.as_str().map(str::to_owned);
         match name.as_str() {
             "name" => {
-                let is_valid = |name: &String| {
-                    (1..=MAX_NAME_LEN).contains(&name.len()) && !name.contains(char::is_control)
-                };
-                put(
-                    Property::NAME.to_owned(),
-                    Some(written.filter(is_valid).ok_or_else(invalid)?),
-                    false,
-                );
+                let valid = written.filter(|name| is_valid_name(name)).ok_or_else(invalid)?;
+                put(Property::NAME.to_owned(), Some(valid), false);
             }
             "description" => put_text(description_property(kind), text(written)?, false),
             "sortOrder" => {
@@ -212,28 +212,18 @@ fn changed_properties(
                 put_text(property::COLOR, text(value.as_str().and_then(normalise_color))?, true)
             }
             "isVisible" if is_calendar => {
-                put_text(
-                    property::VISIBLE,
-                    text(value.as_bool().map(|is| u8::from(is).to_string()))?,
-                    true,
-                );
+                let flag = value.as_bool().map(|is| u8::from(is).to_string());
+                put_text(property::VISIBLE, text(flag)?, true);
             }
             "timeZone" if is_calendar => {
                 let zones = &call.context.calendar_service.zones;
-                put_text(
-                    property::TIME_ZONE_ID,
-                    text(written.filter(|name| zones.by_name(name).is_some()))?,
-                    false,
-                );
+                let known = written.filter(|name| zones.by_name(name).is_some());
+                put_text(property::TIME_ZONE_ID, text(known)?, false);
                 put_text(property::TIME_ZONE, None, false);
             }
             "includeInAvailability" if is_calendar && access.is_none() => {
-                let is_none = *value == "none";
-                put(
-                    property::key(property::TRANSPARENCY),
-                    is_none.then(property::transparent_xml),
-                    true,
-                );
+                let transparency = (*value == "none").then(property::transparent_xml);
+                put(property::key(property::TRANSPARENCY), transparency, true);
             }
             "isSubscribed" if value.is_boolean() => {}
             "shareWith" => {}
@@ -248,9 +238,9 @@ async fn create(call: &MethodCall, kind: RecordKind, requested: Value) -> Result
         return Err(SetError::forbidden("Only its owner makes folders in a mailbox."));
     }
     let mut properties =
-        changed_properties(call, (kind, None), (&json!({ "name": false }), &requested))?;
+        changed_properties(call, kind, None, &json!({ "name": false }), &requested)?;
     properties.retain(|one| one.value.is_some());
-    let shares = rights::share_changes(call, kind, (&Value::Null, &requested["shareWith"]))?;
+    let shares = rights::share_changes(call, kind, &Value::Null, &requested["shareWith"])?;
     let (service, slug) =
         (&call.context.calendar_service, posthouse_directory::new_id().to_string());
     let change = ObjectChange::CreateFolder { purpose: kind.folder_use(), slug, properties };
@@ -287,11 +277,11 @@ async fn update(
     let mut new = old.as_object().cloned().unwrap_or_default();
     apply_patch(&mut new, changes)?;
     let new = Value::from(new);
-    let properties = changed_properties(call, (kind, view.access), (&old, &new))?;
+    let properties = changed_properties(call, kind, view.access, &old, &new)?;
     if old["shareWith"] != new["shareWith"] {
         require_access(&view, ShareAccess::Own)?;
         require_native_kind(&view, kind)?;
-        let shares = rights::share_changes(call, kind, (&old["shareWith"], &new["shareWith"]))?;
+        let shares = rights::share_changes(call, kind, &old["shareWith"], &new["shareWith"])?;
         if !shares.is_empty() {
             context.calendar_service.share(&call.viewer.identity.account, &view, &shares).await?;
         }

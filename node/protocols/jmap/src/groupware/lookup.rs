@@ -21,7 +21,7 @@ impl JmapContext {
     ) -> Result<Vec<CollectionView>, CalendarError> {
         let (service, viewer, owner) =
             (&self.calendar_service, &viewer.identity.account, &*account.owner);
-        let mut places: Vec<CollectionView> = match &account.shared_access {
+        let mut views: Vec<CollectionView> = match &account.shared_access {
             None => {
                 let all = self
                     .stores
@@ -36,8 +36,8 @@ impl JmapContext {
                     .collect()
             }
         };
-        places.sort_by_key(|place| place.folder.id);
-        Ok(places)
+        views.sort_by_key(|place| place.folder.id);
+        Ok(views)
     }
 }
 
@@ -48,9 +48,9 @@ pub(super) fn views_of_kind(all: &[CollectionView], kind: RecordKind) -> Vec<Col
         kind.is_accepted_by(&place.folder)
             && (kind == RecordKind::Event || place.masking_key.is_none())
     };
-    let mut places: Vec<CollectionView> = all.iter().filter(accepts_kind).cloned().collect();
-    places.sort_by_key(|place| place.folder.purpose != kind.folder_use());
-    places
+    let mut views: Vec<CollectionView> = all.iter().filter(accepts_kind).cloned().collect();
+    views.sort_by_key(|place| place.folder.purpose != kind.folder_use());
+    views
 }
 
 impl MethodCall {
@@ -64,10 +64,10 @@ impl MethodCall {
     /// Returns the folder with the given id or creation id.
     pub(super) fn find_view<'p>(
         &self,
-        places: &'p [CollectionView],
+        views: &'p [CollectionView],
         id: &str,
     ) -> Option<&'p CollectionView> {
-        places.iter().find(|view| folder_id(view.folder.id) == self.resolve_id(id))
+        views.iter().find(|view| folder_id(view.folder.id) == self.resolve_id(id))
     }
 
     /// Returns whether the folders of `kind` include the global address list.
@@ -108,10 +108,11 @@ pub(super) async fn list_objects(
 /// Returns an object, including its content, and the folder that contains it.
 pub(super) async fn find_object<'p>(
     service: &CalendarService,
-    (places, kind): (&'p [CollectionView], RecordKind),
+    views: &'p [CollectionView],
+    kind: RecordKind,
     id: ObjectId,
 ) -> Result<Option<(&'p CollectionView, Object)>, CalendarError> {
-    for place in places.iter().filter(|place| place.folder.exists > 0) {
+    for place in views.iter().filter(|place| place.folder.exists > 0) {
         let found = service
             .fetch_batch(place, (ObjectSelector::Ids(vec![id]), true), String::new())
             .await?
@@ -127,11 +128,12 @@ pub(super) async fn find_object<'p>(
 /// Returns the ids of all objects of a kind. Fails if there are more than `max`.
 pub(super) async fn list_object_ids(
     service: &CalendarService,
-    (places, kind): (&[CollectionView], RecordKind),
+    views: &[CollectionView],
+    kind: RecordKind,
     max: usize,
 ) -> Result<BTreeSet<ObjectId>, CalendarError> {
     let mut all = BTreeSet::new();
-    for place in places {
+    for place in views {
         let found = list_objects(service, place, ObjectSelector::All).await?.into_iter();
         all.extend(found.filter(|one| kind.matches(one.row.facts.kind)).map(|one| one.row.id));
         if all.len() > max {

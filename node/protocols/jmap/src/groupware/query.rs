@@ -193,6 +193,14 @@ impl EntrySearch {
     }
 }
 
+fn check_sort(sort: &[Comparator]) -> Result<(), MethodError> {
+    let known = ["start", "uid", "recurrenceId", "created", "updated", "due", "title"];
+    if let Some(other) = sort.iter().find(|by| !known.contains(&by.property.as_str())) {
+        return Err(MethodError::new("unsupportedSort", other.property.as_str()));
+    }
+    Ok(())
+}
+
 pub(super) async fn query(
     call: &mut MethodCall,
     arguments: Object,
@@ -204,10 +212,7 @@ pub(super) async fn query(
     let zones = call.requested_time_zone(&arguments)?.unwrap_or_else(utc);
     let filter =
         Filter::parse(filter.as_ref(), &|name, value| parse_condition(call, &zones, name, value))?;
-    let known = ["start", "uid", "recurrenceId", "created", "updated", "due", "title"];
-    if let Some(other) = sort.iter().find(|by| !known.contains(&by.property.as_str())) {
-        return Err(MethodError::new("unsupportedSort", other.property.as_str()));
-    }
+    check_sort(&sort)?;
     let (mut views, mut span, mut uid) = (call.folder_views(kind).await?, UNBOUNDED_SPAN, None);
     let state = call.record_state(&views, kind).await?;
     for required in filter.required_conditions() {

@@ -201,7 +201,7 @@ impl SetOperation<'_> {
         let reader = RecordReader::new(self.calendar_service(), self.kind, view, None);
         let read = move |service: &CalendarService| {
             let mut found = None;
-            reader.for_each_record(service, (&object, &[id]), |record, _| {
+            reader.for_each_record(service, &object, &[id], |record, _| {
                 found = Some(server_set_properties(record, &submitted));
                 Ok(())
             })?;
@@ -227,8 +227,7 @@ impl SetOperation<'_> {
         };
         for _ in 0..MAX_ATTEMPTS {
             let views = self.call.folder_views(self.kind).await?;
-            let found =
-                find_object(self.calendar_service(), (&views, self.kind), id.object).await?;
+            let found = find_object(self.calendar_service(), &views, self.kind, id.object).await?;
             let (view, object) = found.ok_or_else(SetError::not_found)?;
             require_access(view, ShareAccess::Write)?;
             view.check_modifiable(&object)?;
@@ -245,7 +244,7 @@ impl SetOperation<'_> {
                     let reader = RecordReader::new(self.calendar_service(), self.kind, view, None);
                     let (object, patch) = (object.clone(), patch.clone());
                     let change = move |service: &CalendarService| {
-                        content::change_content(service, &reader, (&object, id), patch.as_ref())
+                        content::change_content(service, &reader, &object, id, patch.as_ref())
                     };
                     self.calendar_service().compute(false, change).await?
                 }
@@ -257,7 +256,7 @@ impl SetOperation<'_> {
             if target.folder.id != view.folder.id {
                 self.check_move(target, &object, id).await?;
             }
-            match self.write_change((view, target), object, &changed).await {
+            match self.write_change(view, target, object, &changed).await {
                 Err(CalendarError::Refused(Refusal::PreconditionFailed)) => continue,
                 outcome => outcome?,
             }
@@ -292,7 +291,8 @@ impl SetOperation<'_> {
 
     async fn write_change(
         &self,
-        (view, target): (&CollectionView, &CollectionView),
+        view: &CollectionView,
+        target: &CollectionView,
         object: StoredObject,
         changed: &ContentChange,
     ) -> Result<(), CalendarError> {

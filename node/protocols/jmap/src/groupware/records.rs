@@ -110,7 +110,8 @@ impl RecordReader {
     pub(super) fn for_each_record(
         &self,
         service: &CalendarService,
-        (object, ids): (&StoredObject, &[RecordId]),
+        object: &StoredObject,
+        ids: &[RecordId],
         mut emit: impl FnMut(Value, Option<TimeRange>) -> Result<(), CalendarError>,
     ) -> Result<(), CalendarError> {
         if self.kind == RecordKind::Card {
@@ -161,6 +162,23 @@ fn gal_record(card: &DirectoryCard) -> Option<Value> {
     Some(record)
 }
 
+/// Returns the ids for a `/get` that names none. Listing stops once the limit is exceeded.
+async fn all_record_ids(
+    call: &MethodCall,
+    views: &[CollectionView],
+    kind: RecordKind,
+) -> Result<Vec<String>, MethodError> {
+    let service = &call.context.calendar_service;
+    let own = list_object_ids(service, views, kind, limits::MAX_OBJECTS_IN_GET).await?.into_iter();
+    let mut ids: Vec<_> = own.map(|id| RecordId::from_object(id).to_string()).collect();
+    if call.has_gal(kind) {
+        let book = service.address_list(&call.viewer.identity.account).await?;
+        let cards = book.cards.iter().take(limits::MAX_OBJECTS_IN_GET + 1);
+        ids.extend(cards.map(|card| gal_card_id(card.id)));
+    }
+    Ok(ids)
+}
+
 pub(super) async fn get(
     call: &mut MethodCall,
     arguments: Object,
@@ -171,22 +189,7 @@ pub(super) async fn get(
     let (state, viewer) = (call.record_state(&views, kind).await?, &call.viewer.identity.account);
     let ids: Vec<String> = match &get.ids {
         Some(ids) => ids.iter().map(|id| call.resolve_id(id).to_owned()).collect(),
-        None => {
-            let own = list_object_ids(service, (&views, kind), limits::MAX_OBJECTS_IN_GET)
-                .await?
-                .into_iter();
-            let mut ids: Vec<_> = own.map(|id| RecordId::from_object(id).to_string()).collect();
-            if call.has_gal(kind) {
-                let book = service.address_list(viewer).await?;
-                ids.extend(
-                    book.cards
-                        .iter()
-                        .take(limits::MAX_OBJECTS_IN_GET + 1)
-                        .map(|card| gal_card_id(card.id)),
-                );
-            }
-            ids
-        }
+        None => all_record_ids(call, &views, kind).await?,
     };
     if ids.len() > limits::MAX_OBJECTS_IN_GET {
         return Err(MethodError::new("requestTooLarge", "there are too many: name their ids"));
@@ -222,7 +225,7 @@ pub(super) async fn get(
                     .remove(&object.row.id)
                     .filter(|_| kind.matches(object.row.facts.kind));
                 let Some(ids) = ids else { return Ok(()) };
-                reader.for_each_record(service, (&object, &ids), |record, span| {
+                reader.for_each_record(service, &object, &ids, |record, span| {
                     found.push(record, span)
                 })
             });

@@ -61,7 +61,8 @@ fn access_level(kind: RecordKind, rights: &Value) -> Option<ShareAccess> {
 pub(super) fn share_changes(
     call: &MethodCall,
     kind: RecordKind,
-    (old, new): (&Value, &Value),
+    old: &Value,
+    new: &Value,
 ) -> Result<Vec<(AccountId, Option<ShareAccess>)>, SetError> {
     let invalid = |reason| SetError::invalid_property("shareWith", reason);
     if !new.is_null() && !new.is_object() {

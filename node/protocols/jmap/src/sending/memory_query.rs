@@ -84,7 +84,8 @@ fn evaluate(
 /// Filters, sorts and paginates the records. The sort is stable.
 pub(super) fn run(
     query: &QueryRequest,
-    (condition, sort_properties): (ConditionEvaluator, &[&str]),
+    condition: ConditionEvaluator,
+    sort_properties: &[&str],
     state: &str,
     mut records: Vec<Value>,
 ) -> MethodResult {

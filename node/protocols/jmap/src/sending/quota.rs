@@ -74,7 +74,8 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
     let all = records(&call.context, &call.account).await?;
     memory_query::run(
         &QueryRequest::parse(&arguments)?,
-        (evaluate_condition, &["name", "used"]),
+        evaluate_condition,
+        &["name", "used"],
         &state_of(&all),
         all,
     )

@@ -97,5 +97,5 @@ fn evaluate_condition(name: &str, value: &Value, record: &Value) -> Option<bool>
 
 pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (query, all) = (QueryRequest::parse(&arguments)?, records(&call.context, &call.viewer));
-    memory_query::run(&query, (evaluate_condition, &["name", "isActive"]), &state(call), all)
+    memory_query::run(&query, evaluate_condition, &["name", "isActive"], &state(call), all)
 }

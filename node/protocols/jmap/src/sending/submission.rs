@@ -178,7 +178,8 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
     let (found, sort_properties) = (load_all(call).await?, ["emailId", "threadId", "sendAt"]);
     memory_query::run(
         &query,
-        (evaluate_condition, &sort_properties),
+        evaluate_condition,
+        &sort_properties,
         &state_of(&found),
         records(call, &found),
     )

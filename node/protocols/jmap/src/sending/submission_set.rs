@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use axum::body::Bytes;
+use posthouse_cluster::Timestamp;
 use posthouse_directory::ShareAccess;
 use posthouse_mime::{MessageStructure, decode_words};
 use posthouse_store::{
@@ -157,6 +158,29 @@ fn deduplication_key(
     u128::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
+/// Returns whether an identical submission at `now` counts as a retry of `earlier`.
+fn is_retry_of(earlier: &Submission, now: Timestamp) -> bool {
+    match earlier.status {
+        UndoStatus::Pending => true,
+        UndoStatus::Final => now < earlier.send_at.after(DEDUPLICATION_WINDOW),
+        UndoStatus::Cancelled => false,
+    }
+}
+
+fn check_attachment_size(
+    context: &JmapContext,
+    viewer: &Viewer,
+    root: &BodyPart,
+) -> Result<(), SetError> {
+    if let Some(max) =
+        max_attachment_bytes(context, viewer).filter(|max| attachment_size(root) > *max)
+    {
+        let error = SetError::new("tooLarge", format!("attachments may have {max} bytes together"));
+        return Err(error.with("maxSize", json!(max)));
+    }
+    Ok(())
+}
+
 /// Submits an email. `patch` is the client's `onSuccessUpdateEmail` patch for this submission.
 async fn create(
     call: &MethodCall,
@@ -179,12 +203,7 @@ async fn create(
     // Duplicates are detected before the email is read, because the first attempt may have
     // destroyed the email.
     let earlier = context.stores.submissions(owner, Some(key), true).await?.all;
-    let is_duplicate = |one: &&Submission| match one.status {
-        UndoStatus::Pending => true,
-        UndoStatus::Final => now < one.send_at.after(DEDUPLICATION_WINDOW),
-        UndoStatus::Cancelled => false,
-    };
-    let mut duplicates = earlier.iter().map(|(_, one)| one).filter(is_duplicate);
+    let mut duplicates = earlier.iter().map(|(_, one)| one).filter(|one| is_retry_of(one, now));
     if let Some(first) = duplicates
         .find_map(|one| Some((one.clone(), SubmissionMetadata::from_submission(call, one)?)))
     {
@@ -196,12 +215,7 @@ async fn create(
         .ok_or_else(|| SetError::invalid_property("identityId", "there is no such identity"))?;
     let (found, structure, message) = load_email(call, email).await?;
     let is_filed = moves_to_shared_sent(call, found.folder, patch).await?;
-    if let Some(max) =
-        max_attachment_bytes(context, viewer).filter(|max| attachment_size(&structure.root) > *max)
-    {
-        let error = SetError::new("tooLarge", format!("attachments may have {max} bytes together"));
-        return Err(error.with("maxSize", json!(max)));
-    }
+    check_attachment_size(context, viewer, &structure.root)?;
     let address = sender_identity["email"].as_str().unwrap_or_default();
     let envelope = given.unwrap_or_else(|| Envelope::from_headers(address, &structure.envelope));
     if envelope.rcpt_to.is_empty() {
