@@ -4,11 +4,7 @@
 use ldap3_proto::proto::{LdapFilter, LdapSubstringFilter};
 use posthouse_directory::name::search_form;
 
-use crate::{
-    compile::{CompiledFilter, compile_item},
-    octets,
-    tree::DirectoryTree,
-};
+use crate::{filter::CompiledFilter, filter_item::compile_item, octets, tree::DirectoryTree};
 
 /// Returns the normalised search text if the filter is an ANR item.
 pub(crate) fn anr_value(filter: &LdapFilter) -> Option<String> {

@@ -4,10 +4,9 @@
 use ldap3_proto::proto::{LdapFilter, LdapMatchingRuleAssertion};
 
 use crate::{
-    compile::{
-        Assertion, CompiledFilter, compile_absent_attribute, compile_equality, normalize,
-        parse_integer,
-    },
+    assertion::{compile_absent_attribute, compile_equality},
+    filter::{Assertion, CompiledFilter},
+    normalize::{normalize, parse_integer},
     schema::{AttributeSpec, MatchingRule, attribute},
     tree::DirectoryTree,
 };

@@ -1,11 +1,56 @@
-//! Evaluates filters to true, false or undefined (RFC 4511 §4.5.1.7).
+//! Compiled search filters, which evaluate to true, false or undefined (RFC 4511 §4.5.1.7).
+
+use posthouse_directory::AccountId;
 
 use crate::{
-    compile::{Assertion, CompiledFilter, normalize},
     dn::Dn,
-    schema::{ATTRIBUTES, AttributeSpec, MatchingRule, attribute},
-    tree::{DirectoryTree, EntryView},
+    entry::EntryView,
+    normalize::normalize,
+    schema::{ATTRIBUTES, AttributeSpec, KindSet, MatchingRule, attribute},
+    tree::DirectoryTree,
 };
+
+/// A compiled search filter (RFC 4511 §4.5.1.7).
+#[derive(Debug)]
+pub(crate) enum CompiledFilter {
+    And(Vec<CompiledFilter>),
+    Or(Vec<CompiledFilter>),
+    Not(Box<CompiledFilter>),
+    /// An assertion about one attribute.
+    Item(&'static AttributeSpec, Assertion),
+    /// Matches exactly the entries of these kinds.
+    Kinds(KindSet),
+    /// An extensible match without a type, which tests every attribute with this matching rule.
+    AnyAttribute(MatchingRule, String),
+    /// An extensible match that also tests the components of the DN.
+    WithDn(Box<CompiledFilter>),
+    /// The attribute, the rule or the value is unknown, so the result is neither true nor false.
+    Undefined,
+}
+
+/// An assertion about an attribute. Its values are normalised.
+#[derive(Debug)]
+pub(crate) enum Assertion {
+    Present,
+    Equal(String),
+    /// caseExactMatch, which is available only through an extensible match.
+    Exact(String),
+    /// The initial, any and final substrings.
+    Substrings(Option<String>, Vec<String>, Option<String>),
+    GreaterOrEqual(String),
+    LessOrEqual(String),
+    /// Each of these words is a prefix of a word in the value.
+    Approximate(Vec<String>),
+    /// `member` or `memberOf` contains this account, or the entry is this account.
+    Account(AccountId),
+    /// The entry is one of these accounts. The ids are sorted.
+    OneOf(Vec<AccountId>),
+    /// All or any of the bits in `mask` are set.
+    Bits {
+        mask: i64,
+        all: bool,
+    },
+}
 
 impl CompiledFilter {
     /// Returns whether the entry matches, or `None` for undefined. Once the search has reached its

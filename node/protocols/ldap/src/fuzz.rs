@@ -17,8 +17,9 @@ use crate::{
         LdapRequest, MAX_MESSAGE, MAX_MESSAGE_UNBOUND, Operation, decode, decode_filter, encode,
     },
     controls::RequestControls,
+    entry::{EntryView, TreeEntry},
     search::SearchQuery,
-    tree::{DirectoryTree, EntryView, StaticEntry, TreeEntry},
+    tree::{DirectoryTree, StaticEntry},
 };
 
 /// Decodes arbitrary bytes as a client's stream. Checks that every request consumes input, respects

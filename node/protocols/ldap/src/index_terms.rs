@@ -4,7 +4,7 @@
 use posthouse_directory::{AccountId, name::search_form};
 
 use crate::{
-    compile::{Assertion, CompiledFilter},
+    filter::{Assertion, CompiledFilter},
     schema::{AttributeSpec, KindSet},
 };
 

@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod anr;
+mod assertion;
 mod ber;
 mod bind_names;
 pub mod codec;
@@ -15,12 +16,15 @@ mod contacts;
 mod controls;
 mod cost;
 mod dn;
+mod entry;
 mod extensible_match;
 mod filter;
+mod filter_item;
 #[doc(hidden)]
 pub mod fuzz;
 mod index_terms;
 mod matched_values;
+mod normalize;
 mod octets;
 mod rate_limit;
 mod result_pool;

@@ -10,7 +10,9 @@ use ldap3_proto::proto::LdapFilter;
 use posthouse_directory::AccountId;
 
 use crate::{
-    compile::{Assertion, CompiledFilter, compile_item, normalize},
+    filter::{Assertion, CompiledFilter},
+    filter_item::compile_item,
+    normalize::normalize,
     schema::{ATTRIBUTES, AttributeSpec, MatchingRule},
     tree::DirectoryTree,
 };

@@ -7,10 +7,12 @@ use ldap3_proto::proto::{LdapResultCode, LdapSearchRequest, LdapSearchScope as S
 use posthouse_directory::{AccountEntry, AccountView, PersonQuery};
 
 use crate::{
-    compile::{CompiledFilter, compile},
+    compile::compile,
     dn::Dn,
+    entry::{EntryView, TreeEntry, schema_entry},
+    filter::CompiledFilter,
     index_terms::IndexTerms,
-    tree::{DirectoryTree, EntryView, OrgUnit, StaticEntry, TreeEntry, TreeNode, schema_entry},
+    tree::{DirectoryTree, OrgUnit, StaticEntry, TreeNode},
 };
 
 #[cfg(test)]

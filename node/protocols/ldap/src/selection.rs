@@ -10,9 +10,10 @@ use ldap3_proto::proto::{
 };
 
 use crate::{
+    entry::EntryView,
     matched_values::MatchedValues,
     schema::{ATTRIBUTES, AttributeSpec, AttributeUsage, MatchingRule, attribute},
-    tree::{DirectoryTree, EntryView},
+    tree::DirectoryTree,
 };
 
 const MAX_REQUESTED_ATTRIBUTES: usize = 256;

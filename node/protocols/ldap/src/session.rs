@@ -21,8 +21,8 @@ use crate::{
     ber::BerReader,
     codec::{LdapRequest, Operation},
     controls::{self, PagedResults, RequestControls, SortError, VlvError},
+    entry::TreeEntry,
     result_pool::PooledList,
-    tree::TreeEntry,
 };
 pub(crate) use response::{Responder, disconnect_notice};
 

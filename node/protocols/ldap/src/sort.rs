@@ -4,11 +4,12 @@ use std::cmp::{Ordering, Reverse};
 
 use crate::{
     collation::{Collation, ordering_rule_language},
-    compile::normalize,
     controls::{SortError, SortKey, VlvRequest, VlvTarget},
+    entry::{EntryView, TreeEntry},
+    normalize::normalize,
     schema::{AttributeSpec, MatchingRule, attribute, is_absent_attribute},
     search::DEADLINE_CHECK_ENTRIES,
-    tree::{DirectoryTree, EntryView, TreeEntry},
+    tree::DirectoryTree,
 };
 
 struct ResolvedSortKey {

@@ -14,8 +14,8 @@ use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 
 use crate::{
     controls::SortKey,
+    entry::TreeEntry,
     result_pool::{PoolError, PooledList, Reservation, ResultPool},
-    tree::TreeEntry,
 };
 
 /// The maximum number of cached lists. The least recently used list is evicted first.

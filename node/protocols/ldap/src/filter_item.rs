@@ -1,0 +1,101 @@
+//! Compiles a single item of a search filter: presence, equality, substrings, ordering, approximate
+//! or extensible match.
+
+use ldap3_proto::proto::{LdapFilter, LdapSubstringFilter};
+use posthouse_directory::name::{search_form, telephone_form};
+
+use crate::{
+    assertion::{compile_absent_attribute, compile_equality},
+    extensible_match::compile_extensible,
+    filter::{Assertion, CompiledFilter},
+    normalize::normalize,
+    octets,
+    schema::{AttributeSpec, MatchingRule, attribute},
+    tree::DirectoryTree,
+};
+
+/// Compiles one item without folding it by kind, for callers that need its attribute. AND, OR and
+/// NOT compile to undefined.
+pub(crate) fn compile_item(filter: &LdapFilter, tree: &DirectoryTree) -> CompiledFilter {
+    let (name, node) = match filter {
+        LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => {
+            return CompiledFilter::Undefined;
+        }
+        LdapFilter::Extensible(assertion) => return compile_extensible(assertion, filter, tree),
+        LdapFilter::Present(name)
+        | LdapFilter::Equality(name, _)
+        | LdapFilter::Approx(name, _)
+        | LdapFilter::GreaterOrEqual(name, _)
+        | LdapFilter::LessOrEqual(name, _)
+        | LdapFilter::Substring(name, _) => (name.trim(), filter),
+    };
+    let Some(spec) = attribute(name) else { return compile_absent_attribute(name, filter) };
+    let node = match node {
+        LdapFilter::Equality(_, value) => return compile_equality(spec, value, tree),
+        LdapFilter::Approx(_, value) if spec.rule == MatchingRule::CaseIgnore => {
+            Some(Assertion::Approximate(approximate_words(&octets::latin1_fallback(value))))
+        }
+        LdapFilter::Approx(_, value) => return compile_equality(spec, value, tree),
+        LdapFilter::GreaterOrEqual(_, value) => {
+            normalize_ordering_value(spec, value).map(Assertion::GreaterOrEqual)
+        }
+        LdapFilter::LessOrEqual(_, value) => {
+            normalize_ordering_value(spec, value).map(Assertion::LessOrEqual)
+        }
+        LdapFilter::Substring(_, pieces) => compile_substrings(spec, pieces),
+        _ => Some(Assertion::Present),
+    };
+    node.map_or(CompiledFilter::Undefined, |node| CompiledFilter::Item(spec, node))
+}
+
+fn normalize_ordering_value(spec: &AttributeSpec, value: &str) -> Option<String> {
+    matches!(
+        spec.rule,
+        MatchingRule::CaseIgnore | MatchingRule::Time | MatchingRule::Uuid | MatchingRule::Integer
+    )
+    .then(|| normalize(spec.rule, &octets::latin1_fallback(value)))
+    .flatten()
+}
+
+/// Splits a value into words and drops each word that is a prefix of another. A value cannot match
+/// more of the remaining words than it has words itself.
+fn approximate_words(value: &str) -> Vec<String> {
+    let text = search_form(value);
+    let mut words: Vec<&str> =
+        text.split(|c: char| !c.is_alphanumeric()).filter(|w| !w.is_empty()).collect();
+    // Sort in descending order, so that a word precedes its prefixes.
+    words.sort_unstable_by(|a, b| b.cmp(a));
+    words.dedup_by(|word, longer| longer.starts_with(*word));
+    words.into_iter().map(str::to_owned).collect()
+}
+
+/// Normalises a substring like a whole value, but keeps one leading or trailing space.
+fn normalize_substring(rule: MatchingRule, text: &str) -> String {
+    let text = &*octets::latin1_fallback(text);
+    if rule == MatchingRule::Telephone {
+        return telephone_form(text);
+    }
+    let mut piece = search_form(text);
+    if text.starts_with(char::is_whitespace) {
+        piece.insert(0, ' ');
+    }
+    if text.ends_with(char::is_whitespace) && piece != " " {
+        piece.push(' ');
+    }
+    piece
+}
+
+fn compile_substrings(spec: &AttributeSpec, pieces: &LdapSubstringFilter) -> Option<Assertion> {
+    if !matches!(spec.rule, MatchingRule::CaseIgnore | MatchingRule::Telephone) {
+        return None;
+    }
+    let initial = pieces.initial.as_ref().map(|p| normalize_substring(spec.rule, p));
+    let last = pieces.final_.as_ref().map(|p| normalize_substring(spec.rule, p));
+    let any: Vec<String> = pieces.any.iter().map(|p| normalize_substring(spec.rule, p)).collect();
+    let nothing = initial.is_none() && last.is_none() && any.is_empty();
+    (!nothing).then_some(Assertion::Substrings(
+        initial.map(|p| p.trim_start().to_owned()),
+        any,
+        last.map(|p| p.trim_end().to_owned()),
+    ))
+}
