@@ -1,7 +1,9 @@
 //! The network layer. It accepts connections, passes messages between clients and sessions, and
 //! runs binds and searches. Its only policy is when to time out a client.
 
+mod compare;
 mod connection;
+mod root_dse;
 mod search_limiter;
 mod search_task;
 mod stream;

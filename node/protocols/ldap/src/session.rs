@@ -1,6 +1,7 @@
 //! The LDAP session state machine, which decides what a connection may do and in which order. It
 //! has no socket, clock or directory: it takes events and returns actions.
 
+mod bind;
 mod response;
 #[cfg(test)]
 mod tests;
@@ -11,8 +12,8 @@ use std::{
 };
 
 use ldap3_proto::proto::{
-    LdapBindCred, LdapBindRequest, LdapCompareRequest, LdapExtendedRequest, LdapMsg, LdapOp,
-    LdapResultCode as Code, LdapSearchRequest, LdapSearchScope as Scope, OID_WHOAMI,
+    LdapCompareRequest, LdapExtendedRequest, LdapMsg, LdapOp, LdapResultCode as Code,
+    LdapSearchRequest, LdapSearchScope as Scope, OID_WHOAMI,
 };
 use posthouse_auth::AuthError;
 use posthouse_directory::AccountId;
@@ -35,10 +36,6 @@ pub(crate) const CANCEL: &str = "1.3.6.1.1.8";
 pub(crate) const MAX_SEARCHES: usize = 4;
 /// The maximum number of open paged searches per connection. The oldest is evicted first.
 const MAX_PAGED_SEARCHES: usize = 4;
-/// The number of failed binds after which the connection is closed.
-const MAX_BIND_FAILURES: u32 = 5;
-/// The maximum length of the name in a bind request, in bytes.
-const MAX_BIND_NAME: usize = 1_024;
 
 /// The user as whom the connection is bound.
 #[derive(Clone, Debug, PartialEq)]
@@ -218,120 +215,6 @@ impl LdapSession {
             LdapOp::AbandonRequest(id) => self.abandon(id),
             LdapOp::ExtendedRequest(extended) => self.extended(responder, &extended),
             _ => responder.result(Code::UnwillingToPerform, "the address book is for reading"),
-        }
-    }
-
-    fn bind(&mut self, responder: Responder, bind: LdapBindRequest) -> Vec<SessionAction> {
-        // A bind abandons outstanding operations and resets the connection to anonymous
-        // (RFC 4511 §4.2.1).
-        let mut actions: Vec<SessionAction> =
-            self.searches.drain().map(|(id, _)| SessionAction::AbandonSearch(id)).collect();
-        self.bound = None;
-        self.paged_searches.clear();
-        let refuse = |mut actions: Vec<SessionAction>, code, text| {
-            actions.extend(responder.result(code, text));
-            actions
-        };
-        if bind.version != 3 {
-            return refuse(actions, Code::ProtocolError, "only version 3 is spoken here");
-        }
-        if bind.dn.len() > MAX_BIND_NAME {
-            self.sasl = None;
-            return refuse(actions, Code::InvalidDNSyntax, "the name is too long");
-        }
-        match bind.cred {
-            LdapBindCred::Simple(password) => {
-                self.sasl = None;
-                let empty = (bind.dn.is_empty(), password.is_empty());
-                if !self.tls {
-                    return refuse(
-                        actions,
-                        Code::ConfidentialityRequired,
-                        "passwords need TLS: StartTLS or LDAPS",
-                    );
-                }
-                match empty {
-                    // Reject anonymous binds and unauthenticated binds, which have a name but no
-                    // password (RFC 4513 §5.1.1, §5.1.2).
-                    (true, _) => refuse(
-                        actions,
-                        Code::InappropriateAuthentication,
-                        "sign on with a name and a password",
-                    ),
-                    (false, true) => {
-                        refuse(actions, Code::UnwillingToPerform, "the password is empty")
-                    }
-                    (false, false) => {
-                        actions.push(SessionAction::VerifyPassword {
-                            id: responder.id(),
-                            name: bind.dn,
-                            password,
-                        });
-                        actions
-                    }
-                }
-            }
-            LdapBindCred::SASL(sasl) => {
-                let continues = self.sasl.as_deref() == Some(sasl.mechanism.as_str());
-                self.sasl = None;
-                if sasl.mechanism.is_empty() || sasl.mechanism.len() > 64 {
-                    return refuse(
-                        actions,
-                        Code::AuthMethodNotSupported,
-                        "the mechanism is not supported",
-                    );
-                }
-                let mechanism = (!continues).then(|| sasl.mechanism.clone());
-                self.sasl = Some(sasl.mechanism);
-                actions.push(SessionAction::Sasl {
-                    id: responder.id(),
-                    mechanism,
-                    token: sasl.credentials,
-                });
-                actions
-            }
-            LdapBindCred::Unsupported => {
-                self.sasl = None;
-                refuse(actions, Code::AuthMethodNotSupported, "sign on by password or SASL")
-            }
-        }
-    }
-
-    /// Handles the result of a bind, or the next SASL challenge.
-    pub(crate) fn on_bind(&mut self, id: i32, step: BindStep) -> Vec<SessionAction> {
-        let responder = Responder::new(id, Operation::Bind);
-        match step {
-            BindStep::Challenge(data) => responder.bind(Code::SaslBindInProgress, "", Some(data)),
-            BindStep::Done(bound, last) => {
-                self.sasl = None;
-                self.failures = 0;
-                self.bound = Some(bound);
-                responder.bind(Code::Success, "", last)
-            }
-            BindStep::Failed(reason) => {
-                self.sasl = None;
-                self.failures += 1;
-                let mut actions =
-                    responder.bind(self.bind_result_code(&reason), reason.client_message(), None);
-                if self.failures >= MAX_BIND_FAILURES {
-                    let text = "too many failed sign-ons";
-                    actions.push(SessionAction::Send(Box::new(disconnect_notice(
-                        Code::UnwillingToPerform,
-                        text,
-                    ))));
-                    actions.push(SessionAction::Close);
-                }
-                actions
-            }
-        }
-    }
-
-    fn bind_result_code(&self, reason: &AuthError) -> Code {
-        match reason {
-            reason if reason.is_temporary() => Code::Unavailable,
-            AuthError::NotAvailable(_) if !self.tls => Code::ConfidentialityRequired,
-            AuthError::NotAvailable(_) => Code::AuthMethodNotSupported,
-            _ => Code::InvalidCredentials,
         }
     }
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::BytesMut;
-use ldap3_proto::proto::{LdapCompareRequest, LdapMsg, LdapResultCode as Code, OID_WHOAMI};
+use ldap3_proto::proto::{LdapCompareRequest, LdapMsg, LdapResultCode as Code};
 use posthouse_auth::{
     AuthError, ConnectionPermit, Identity, LoginOrigin, SaslDriver, Service, SessionWatch, Step,
     TlsSessionInfo,
@@ -24,24 +24,20 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     LdapContext, LdapTimeouts, ListenerMode,
+    compare::compare,
+    root_dse::root_dse,
     search_task::{self, SearchOutput},
     stream::ClientStream,
 };
 use crate::{
     bind_names::resolve_bind_name,
     codec::{self, CodecError, MAX_MESSAGE, MAX_MESSAGE_UNBOUND, Operation, encode},
-    controls,
-    schema::generalized_time,
     session::{
-        BindStep, BoundUser, CANCEL, LdapSession, Responder, START_TLS, SearchJob, SessionAction,
-        disconnect_notice,
+        BindStep, BoundUser, LdapSession, Responder, SearchJob, SessionAction, disconnect_notice,
     },
-    tree::{DirectoryTree, SCHEMA_DN, StaticEntry},
+    tree::DirectoryTree,
 };
 
-/// The supported features: all operational attributes with `+` (RFC 3673), and absolute true and
-/// false filters (RFC 4526).
-const FEATURES: &[&str] = &["1.3.6.1.4.1.4203.1.5.1", "1.3.6.1.4.1.4203.1.5.3"];
 /// The timeout for verifying a bind, including any queries to external directory servers.
 const BIND_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of result chunks that may wait to be written.
@@ -421,14 +417,14 @@ impl Connection {
             return refused;
         }
         let tree = DirectoryTree::new(&self.context.directory).with_viewer(account);
-        let (code, text) = search_task::compare(&tree, request);
+        let (code, text) = compare(&tree, request);
         (code, text.to_owned())
     }
 
     fn spawn_search(&mut self, job: SearchJob) {
         let cancel = self.stop.child_token();
         self.searches.insert(job.id, cancel.clone());
-        let root = self.root_dse();
+        let root = root_dse(&self.context, &self.origin(), self.session.is_tls());
         tokio::spawn(search_task::run(
             job,
             root,
@@ -436,35 +432,6 @@ impl Connection {
             cancel,
             self.output.clone(),
         ));
-    }
-
-    /// Returns the root DSE (RFC 4512 §5.1) for this connection.
-    fn root_dse(&self) -> StaticEntry {
-        let texts = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect::<Vec<_>>();
-        let tls = self.session.is_tls();
-        let extensions: &[&str] =
-            if tls { &[OID_WHOAMI, CANCEL] } else { &[START_TLS, OID_WHOAMI, CANCEL] };
-        let directory = &self.context.directory;
-        let base = DirectoryTree::new(directory).base;
-        let now = generalized_time(directory.environment().clock.now());
-        StaticEntry {
-            dn: String::new(),
-            attributes: vec![
-                ("objectClass", texts(&["top"])),
-                ("namingContexts", vec![base.clone()]),
-                ("defaultNamingContext", vec![base]),
-                ("currentTime", vec![now]),
-                ("subschemaSubentry", texts(&[SCHEMA_DN])),
-                ("supportedLDAPVersion", texts(&["3"])),
-                ("supportedControl", controls::supported().map(str::to_owned).collect()),
-                ("supportedExtension", texts(extensions)),
-                ("supportedFeatures", texts(FEATURES)),
-                (
-                    "supportedSASLMechanisms",
-                    texts(&self.context.authenticator.offered_mechanisms(&self.origin())),
-                ),
-            ],
-        }
     }
 }
 

@@ -1,6 +1,9 @@
 //! Runs searches on the blocking thread pool and streams their results in chunks through a bounded
 //! channel.
 
+mod paged_results;
+mod vlv;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -8,8 +11,7 @@ use std::{
 
 use bytes::BytesMut;
 use ldap3_proto::proto::{
-    LdapFilter, LdapMsg, LdapOp, LdapResultCode as Code, LdapSearchResultEntry,
-    LdapSearchScope as Scope,
+    LdapMsg, LdapOp, LdapResultCode as Code, LdapSearchResultEntry, LdapSearchScope as Scope,
 };
 use posthouse_directory::{AccountId, key};
 use tokio::sync::mpsc;
@@ -18,21 +20,18 @@ use tokio_util::sync::CancellationToken;
 use super::{LdapContext, search_limiter::SearchPermit};
 use crate::{
     codec::encode,
-    compile::{compile, count_items},
+    compile::count_items,
     contacts::is_personal_contact,
-    controls::{SortError, VlvError, VlvRequest},
     cost::CostCounter,
     dn::Dn,
-    entry::{EntryView, TreeEntry},
+    entry::TreeEntry,
     rate_limit::{RateLimitError, RateLimits},
-    result_pool::{PoolError, PooledList},
     search::{SearchError, SearchQuery, SearchResult},
     selection::AttributeSelection,
-    session::{RemainingResults, SearchDone, SearchJob},
+    session::{SearchDone, SearchJob},
     sort::SortOrder,
     tree::{DirectoryTree, StaticEntry, TreeNode},
     virtual_containers::is_legacy_base,
-    vlv_cache::VlvCacheKey,
 };
 
 /// The number of encoded bytes that are buffered before they are sent.
@@ -75,15 +74,6 @@ pub(super) async fn run(
         done.unwrap_or_else(|(code, text)| (BytesMut::new(), SearchDone::new(id, code, text)));
     metrics::counter!("posthouse_ldap_searches_total").increment(1);
     let _ = out.send(SearchOutput::Done(bytes, done)).await;
-}
-
-/// Returns the failure for a paged search whose remaining results do not fit in the pool.
-fn pool_failure(error: PoolError) -> SearchFailure {
-    let text = match error {
-        PoolError::UserLimit => "too many paged searches of this user are open",
-        PoolError::PoolExhausted => "too many paged searches are open",
-    };
-    (Code::Busy, text.to_owned())
 }
 
 fn to_failure(SearchError(code, text): SearchError) -> SearchFailure {
@@ -273,115 +263,6 @@ impl SearchTask {
         self.first_page(found, sorted)
     }
 
-    fn first_page(
-        &self,
-        found: SearchResult,
-        sorted: Option<Result<(), SortError>>,
-    ) -> Result<SearchOutcome, SearchFailure> {
-        let SearchResult { mut entries, code } = found;
-        let mut done = SearchDone { sorted, ..self.done_with(code) };
-        if let Some(page) = self.job.page_size() {
-            let page = page.min(self.limit);
-            if entries.len() > page {
-                let remaining = entries.split_off(page);
-                let vlv_cache = &self.context.vlv_cache;
-                let reservation =
-                    vlv_cache.reserve_evicting(remaining.len(), self.job.account, Instant::now());
-                let entries = PooledList::new(remaining, reservation.map_err(pool_failure)?);
-                // The client's size limit applies to the whole search, so it is reported with the
-                // last page.
-                let size_limit_hit = done.code == Code::SizeLimitExceeded;
-                let last = if size_limit_hit { Code::SizeLimitExceeded } else { Code::Success };
-                done.code = if size_limit_hit { Code::Success } else { done.code };
-                done.remaining = Some(RemainingResults { entries, from: 0, code: last });
-            }
-        }
-        Ok(SearchOutcome { entries, done })
-    }
-
-    /// Returns the next page of an earlier search.
-    fn next_page(&self, remaining: &RemainingResults) -> Result<SearchOutcome, SearchFailure> {
-        let page = self.job.page_size().unwrap_or(self.limit).min(self.limit);
-        let to = remaining.from.saturating_add(page).min(remaining.entries.len());
-        let entries = remaining.entries.get(remaining.from..to).unwrap_or_default();
-        let entries = entries.iter().filter_map(|entry| self.refresh_entry(entry)).collect();
-        let more = to < remaining.entries.len();
-        let mut done = self.done_with(if more { Code::Success } else { remaining.code.clone() });
-        done.remaining = more.then(|| RemainingResults { from: to, ..remaining.clone() });
-        Ok(SearchOutcome { entries, done })
-    }
-
-    /// Returns a window of a sorted list. The list is cached, because a scrolling client requests
-    /// one window after another.
-    async fn vlv_search(
-        &self,
-        root: StaticEntry,
-        view: &VlvRequest,
-    ) -> Result<SearchOutcome, SearchFailure> {
-        let vlv_failure = |error: VlvError| {
-            let done = SearchDone::new(self.job.id, Code::VirtualListViewError, error.message());
-            SearchOutcome {
-                entries: Vec::new(),
-                done: SearchDone { vlv: Some(Err(error)), ..done },
-            }
-        };
-        let keys = self.job.controls.sort.clone();
-        if keys.is_empty() {
-            return Ok(vlv_failure(VlvError::SortControlMissing));
-        }
-        let language = self.language();
-        let order = match SortOrder::new(&keys, &language) {
-            Ok(order) => Arc::new(order),
-            Err(error) => {
-                let mut outcome = vlv_failure(VlvError::InappropriateMatching);
-                outcome.done.sorted = Some(Err(error));
-                return Ok(outcome);
-            }
-        };
-        let request = &self.job.request;
-        let key = VlvCacheKey {
-            base: request.base.clone(),
-            scope: request.scope.clone(),
-            filter: request.filter.clone(),
-            sort: keys,
-            language,
-            viewer: self.tree.viewer_if_relevant(&request.base, &request.scope),
-            contacts: self.tree.contacts.as_ref().map(|own| own.state.clone()).unwrap_or_default(),
-            domain: self.tree.domain,
-        };
-        let list = match self.context.vlv_cache.get(&key, Instant::now()) {
-            (Some(list), _) => list,
-            (None, generation) => {
-                let found = self.search_blocking(root, Some(order.clone())).await?;
-                if found.code == Code::SizeLimitExceeded {
-                    return Ok(vlv_failure(VlvError::AdminLimit));
-                }
-                if found.code != Code::Success {
-                    let SearchDone { code, message, .. } = self.done_with(found.code);
-                    return Err((code, message));
-                }
-                let now = Instant::now();
-                match self.context.vlv_cache.insert(key, found.entries, generation, now) {
-                    Some(list) => list,
-                    None => return Ok(vlv_failure(VlvError::AdminLimit)),
-                }
-            }
-        };
-        let Some(mut window) = order.vlv_window(&list, view, &self.tree) else {
-            return Ok(vlv_failure(VlvError::OffsetRange));
-        };
-        let mut done = self.done_with(Code::Success);
-        if window.to - window.from > self.limit {
-            window.to = window.from + self.limit;
-            done.code = Code::SizeLimitExceeded;
-        }
-        let entries = list.get(window.from..window.to).unwrap_or_default();
-        let entries = entries.iter().filter_map(|entry| self.refresh_entry(entry)).collect();
-        done.sorted = Some(Ok(()));
-        done.vlv = Some(Ok((window.position, window.total)));
-        Ok(SearchOutcome { entries, done })
-    }
-
     /// Truncates the results to the user's remaining entry allowance.
     fn apply_entry_limit(&self, outcome: &mut SearchOutcome) {
         let Some(account) = self.job.account else { return };
@@ -540,27 +421,5 @@ impl SearchTask {
         }
         let now = self.context.directory.entry(person.id())?;
         self.tree.is_visible(&now.view()).then_some(TreeEntry::Account(now))
-    }
-}
-
-/// Performs the Compare operation (RFC 4511 §4.10).
-pub(super) fn compare(
-    tree: &DirectoryTree,
-    request: &ldap3_proto::proto::LdapCompareRequest,
-) -> (Code, &'static str) {
-    let Some(node) = Dn::parse(&request.dn).and_then(|name| tree.resolve(&name)) else {
-        return (Code::NoSuchObject, "there is no such entry");
-    };
-    let TreeNode::Leaf(entry) = node else {
-        return (Code::UnwillingToPerform, "only people and groups are compared");
-    };
-    let Ok(value) = String::from_utf8(request.val.clone()) else {
-        return (Code::InvalidAttributeSyntax, "the value is not text");
-    };
-    let filter = LdapFilter::Equality(request.atype.clone(), value);
-    match compile(&filter, tree).and_then(|f| f.matches(&EntryView::Account(entry.view()), tree)) {
-        Some(true) => (Code::CompareTrue, ""),
-        Some(false) => (Code::CompareFalse, ""),
-        None => (Code::NoSuchAttribute, "there is no such attribute"),
     }
 }

@@ -1,10 +1,10 @@
 use ldap3_proto::proto::{
-    LdapAddRequest, LdapDerefAliases, LdapFilter, LdapModifyDNRequest, LdapModifyRequest,
-    SaslCredentials,
+    LdapAddRequest, LdapBindCred, LdapBindRequest, LdapDerefAliases, LdapFilter,
+    LdapModifyDNRequest, LdapModifyRequest, SaslCredentials,
 };
 use posthouse_directory::new_id;
 
-use super::*;
+use super::{bind::MAX_BIND_FAILURES, *};
 use crate::{
     ber,
     codec::RawControl,
