@@ -40,7 +40,13 @@ pub(crate) struct PersonalContacts {
     pub(crate) state: Vec<(FolderId, u32, ModSeq)>,
     pub(crate) entries: Vec<AccountEntry>,
     /// The object version from which each entry was built.
-    versions: Vec<(ObjectId, ModSeq)>,
+    versions: Vec<ObjectVersion>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct ObjectVersion {
+    id: ObjectId,
+    modseq: ModSeq,
 }
 
 struct CacheEntry {
@@ -149,14 +155,15 @@ impl ContactCache {
             let (mut names, mut after) = (Vec::new(), Some(String::new()));
             while after.is_some() && left > 0 {
                 let objects =
-                    self.next_objects((mailbox, *folder), ObjectSelector::All, &mut after).await?;
+                    self.next_objects(mailbox, *folder, ObjectSelector::All, &mut after).await?;
                 let is_included = |one: &Object| {
                     one.row.facts.kind == ObjectKind::Contact && one.size <= MAX_CARD_BYTES
                 };
                 for Object { row, .. } in objects.into_iter().filter(is_included).take(left) {
                     left -= 1;
-                    match known.get(&(row.id, row.modseq)) {
-                        Some(entry) => found.push(((row.id, row.modseq), (*entry).clone())),
+                    let version = ObjectVersion { id: row.id, modseq: row.modseq };
+                    match known.get(&version) {
+                        Some(entry) => found.push((version, (*entry).clone())),
                         None => names.push(row.name),
                     }
                 }
@@ -165,7 +172,7 @@ impl ContactCache {
                 let mut after = Some(String::new());
                 while after.is_some() {
                     let which = ObjectSelector::Names(names.to_vec());
-                    let objects = self.next_objects((mailbox, *folder), which, &mut after).await?;
+                    let objects = self.next_objects(mailbox, *folder, which, &mut after).await?;
                     let read = move || objects.iter().filter_map(parse_object).collect::<Vec<_>>();
                     found.extend(tokio::task::spawn_blocking(read).await.ok()?);
                 }
@@ -179,7 +186,8 @@ impl ContactCache {
     /// `None` after the last page.
     async fn next_objects(
         &self,
-        (mailbox, folder): (MailboxId, FolderId),
+        mailbox: MailboxId,
+        folder: FolderId,
         selector: ObjectSelector,
         after: &mut Option<String>,
     ) -> Option<Vec<Object>> {
@@ -193,7 +201,7 @@ impl ContactCache {
     }
 }
 
-fn parse_object(object: &Object) -> Option<((ObjectId, ModSeq), AccountEntry)> {
+fn parse_object(object: &Object) -> Option<(ObjectVersion, AccountEntry)> {
     let entry = vcard::vcard_to_entry(object.row.id.0, object.content.as_deref()?, object.changed)?;
-    Some(((object.row.id, object.row.modseq), entry))
+    Some((ObjectVersion { id: object.row.id, modseq: object.row.modseq }, entry))
 }

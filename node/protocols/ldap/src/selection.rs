@@ -55,8 +55,15 @@ impl RequestedAttribute {
     }
 }
 
-/// An attribute to return: its name in the response, its definition and the requested range.
-type SelectedAttribute<'a> = (&'a str, &'static AttributeSpec, Option<(usize, usize)>);
+/// An attribute to return.
+#[derive(Clone, Copy)]
+struct SelectedAttribute<'a> {
+    /// The name in the response.
+    name: &'a str,
+    spec: &'static AttributeSpec,
+    /// The first and the last of the requested values.
+    range: Option<(usize, usize)>,
+}
 
 /// The attribute selection of a search.
 #[derive(Debug, Default)]
@@ -117,18 +124,23 @@ impl AttributeSelection {
         let is_static = matches!(entry, EntryView::Static(_));
         let mut selected: BTreeMap<&str, SelectedAttribute<'_>> = BTreeMap::new();
         for requested in &self.requested {
-            selected.entry(requested.spec.oid).or_insert((
-                &requested.name,
-                requested.spec,
-                requested.range,
-            ));
+            selected.entry(requested.spec.oid).or_insert(SelectedAttribute {
+                name: &requested.name,
+                spec: requested.spec,
+                range: requested.range,
+            });
         }
         for spec in ATTRIBUTES.iter().filter(|spec| self.is_selected_by_wildcard(spec, is_static)) {
-            selected.entry(spec.oid).or_insert((spec.name(), spec, None));
+            selected.entry(spec.oid).or_insert(SelectedAttribute {
+                name: spec.name(),
+                spec,
+                range: None,
+            });
         }
         let mut attributes = Vec::with_capacity(selected.len());
-        for (name, spec, range) in selected.into_values() {
-            let (atype, values) = self.values(entry, (name, spec, range), tree);
+        for attribute in selected.into_values() {
+            let spec = attribute.spec;
+            let (atype, values) = self.values(entry, attribute, tree);
             let mut vals: Vec<Vec<u8>> =
                 values.into_iter().map(|value| encode_value(spec.rule, value)).collect();
             if spec.is_photo() && self.matched.is_none() {
@@ -149,7 +161,7 @@ impl AttributeSelection {
     fn values(
         &self,
         entry: &EntryView<'_>,
-        (name, spec, range): SelectedAttribute<'_>,
+        SelectedAttribute { name, spec, range }: SelectedAttribute<'_>,
         tree: &DirectoryTree,
     ) -> (String, Vec<String>) {
         if let (EntryView::Account(group), true, None) = (entry, spec.is_member(), &self.matched) {
