@@ -81,18 +81,7 @@ pub fn run(command: ScriptCommand, owner: Uuid, scripts: &[StoredScript]) -> Com
             Ok(_) => respond("OK\r\n"),
             Err(error) => respond_no("", &error),
         },
-        ScriptCommand::Put(name, text) => {
-            if let Some(refused) = check_name_and_quota(&name, text.len() as u64, scripts) {
-                return refused;
-            }
-            if let Err(error) = SieveScript::compile(&text) {
-                return respond_no("", &error);
-            }
-            let active = find(&name).is_some_and(|script| script.active);
-            let may_redirect = text.to_ascii_lowercase().contains("redirect");
-            let changes = vec![StoredScript { name, text, active }.put(owner)];
-            CommandResult { changes, response: "OK\r\n".to_owned(), may_redirect }
-        }
+        ScriptCommand::Put(name, text) => put_script(name, text, owner, scripts),
         ScriptCommand::List => {
             let line = |script: &StoredScript| {
                 let active = if script.active { " ACTIVE" } else { "" };
@@ -138,6 +127,21 @@ pub fn run(command: ScriptCommand, owner: Uuid, scripts: &[StoredScript]) -> Com
             }
         },
     }
+}
+
+/// Executes PUTSCRIPT. A script that replaces the active one stays active.
+fn put_script(name: String, text: String, owner: Uuid, scripts: &[StoredScript]) -> CommandResult {
+    if let Some(refused) = check_name_and_quota(&name, text.len() as u64, scripts) {
+        return refused;
+    }
+    if let Err(error) = SieveScript::compile(&text) {
+        return respond_no("", &error);
+    }
+    let active =
+        scripts.iter().find(|script| script.name == name).is_some_and(|script| script.active);
+    let may_redirect = text.to_ascii_lowercase().contains("redirect");
+    let changes = vec![StoredScript { name, text, active }.put(owner)];
+    CommandResult { changes, response: "OK\r\n".to_owned(), may_redirect }
 }
 
 /// Returns the error response if the name is invalid or the script would exceed a quota.
