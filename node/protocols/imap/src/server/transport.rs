@@ -1,9 +1,10 @@
 //! The byte stream of a connection: plaintext or TLS, with optional compression (RFC 4978).
 
+mod compress;
+
 use std::{net::IpAddr, time::Duration};
 
 use bytes::{Bytes, BytesMut};
-use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 use futures_util::FutureExt as _;
 use posthouse_auth::{ServerTls, TlsSessionInfo};
 use posthouse_net::Stream;
@@ -16,6 +17,7 @@ use crate::{
     codec::limits,
     session::{ClosedError, ResponseStream},
 };
+use compress::Deflate;
 
 /// The maximum number of bytes that are read or decompressed at once. This bounds the effect of a
 /// decompression bomb.
@@ -24,15 +26,6 @@ const READ_CHUNK: usize = 8 * 1024;
 /// response.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_LINGER_BYTES: usize = 1 << 20;
-
-struct Deflate {
-    compress: Compress,
-    decompress: Decompress,
-    /// Input that has been read but not yet decompressed.
-    compressed: BytesMut,
-    /// Whether the decompressor may still hold output.
-    has_pending_output: bool,
-}
 
 pub(crate) struct Transport {
     io: Option<Box<dyn Stream>>,
@@ -99,12 +92,7 @@ impl Transport {
 
     /// Enables compression in both directions.
     pub(crate) fn start_deflate(&mut self) {
-        self.deflate = Some(Box::new(Deflate {
-            compress: Compress::new(Compression::default(), false),
-            decompress: Decompress::new(false),
-            compressed: BytesMut::new(),
-            has_pending_output: false,
-        }));
+        self.deflate = Some(Box::new(Deflate::new()));
     }
 
     /// Closes the connection gracefully, so that the client receives all output.
@@ -133,51 +121,6 @@ trait LimitTo {
 impl LimitTo for BytesMut {
     fn limit_to(&mut self, limit: usize) -> bytes::buf::Limit<&mut BytesMut> {
         bytes::BufMut::limit(self, limit)
-    }
-}
-
-impl Deflate {
-    /// Decompresses at most [`READ_CHUNK`] bytes and returns whether any were produced.
-    fn inflate(&mut self, into: &mut BytesMut) -> Result<bool, ClosedError> {
-        let mut out = [0; READ_CHUNK];
-        let (before_in, before_out) = (self.decompress.total_in(), self.decompress.total_out());
-        let status = self
-            .decompress
-            .decompress(&self.compressed, &mut out, FlushDecompress::Sync)
-            .map_err(|_| ClosedError)?;
-        let used = (self.decompress.total_in() - before_in) as usize;
-        let produced = (self.decompress.total_out() - before_out) as usize;
-        let used_now = used.min(self.compressed.len());
-        bytes::Buf::advance(&mut self.compressed, used_now);
-        into.extend_from_slice(out.get(..produced).unwrap_or_default());
-        self.has_pending_output = produced == READ_CHUNK;
-        match status {
-            Status::StreamEnd => Err(ClosedError),
-            // The decompressor makes no progress although more than a chunk of input is buffered.
-            Status::BufError
-                if produced == 0 && used == 0 && self.compressed.len() > READ_CHUNK =>
-            {
-                Err(ClosedError)
-            }
-            _ => Ok(produced > 0),
-        }
-    }
-
-    fn deflate(&mut self, bytes: &[u8]) -> Result<Vec<u8>, ClosedError> {
-        let mut out = Vec::with_capacity(bytes.len() / 2 + 64);
-        let start = self.compress.total_in();
-        loop {
-            let used = (self.compress.total_in() - start) as usize;
-            let rest = bytes.get(used..).unwrap_or_default();
-            self.compress
-                .compress_vec(rest, &mut out, FlushCompress::Sync)
-                .map_err(|_| ClosedError)?;
-            let all = (self.compress.total_in() - start) as usize >= bytes.len();
-            if all && out.len() < out.capacity() {
-                return Ok(out);
-            }
-            out.reserve(1024);
-        }
     }
 }
 
