@@ -6,6 +6,7 @@ mod changes;
 mod content;
 mod filter;
 mod folders;
+mod free_busy;
 mod kind;
 mod lookup;
 mod parse;
@@ -59,7 +60,7 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("CalendarEvent/parse", PARSE, parse::parse),
         method!("ParticipantIdentity/get", CALENDARS, participants::get_identities),
         method!("ParticipantIdentity/changes", CALENDARS, participants::changes),
-        method!("Principal/getAvailability", AVAILABILITY, participants::get_availability),
+        method!("Principal/getAvailability", AVAILABILITY, free_busy::get_availability),
         method!("TaskList/get", POSTHOUSE, folders::get, Task),
         method!("TaskList/changes", POSTHOUSE, folders::changes, Task),
         method!("TaskList/set", POSTHOUSE, folders::set, Task),

@@ -1,12 +1,14 @@
 //! JMAP methods for mailboxes (folders), emails, threads and blobs (RFC 8621).
 
-mod blob_transfer;
+mod blob_download;
+mod blob_upload;
 pub(crate) mod blobs;
 mod blocking;
 mod email;
 mod email_create;
 mod email_set;
 mod filter;
+mod http_error;
 pub(crate) mod ids;
 mod keywords;
 mod mail_account;
@@ -14,7 +16,9 @@ mod mailbox;
 mod mailbox_set;
 mod message;
 mod query;
+mod search_snippet;
 mod sharing;
+mod thread;
 mod view;
 
 use std::{sync::Arc, time::Duration};
@@ -36,6 +40,7 @@ use crate::{
 const CORE: &str = "urn:ietf:params:jmap:core";
 const MAIL: &str = "urn:ietf:params:jmap:mail";
 
+const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
 /// The maximum time to wait for a concurrency permit.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -54,8 +59,8 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("Mailbox/query", MAIL, mailbox::query),
         method!("Mailbox/queryChanges", MAIL, no_query_changes),
         method!("Mailbox/set", MAIL, mailbox_set::set),
-        method!("Thread/get", MAIL, email::get_threads),
-        method!("Thread/changes", MAIL, email::thread_changes),
+        method!("Thread/get", MAIL, thread::get),
+        method!("Thread/changes", MAIL, thread::changes),
         method!("Email/get", MAIL, email::get),
         method!("Email/changes", MAIL, email::changes),
         method!("Email/query", MAIL, query::query),
@@ -64,15 +69,15 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("Email/copy", MAIL, email_create::copy),
         method!("Email/import", MAIL, email_create::import),
         method!("Email/parse", MAIL, email::parse),
-        method!("SearchSnippet/get", MAIL, query::snippets),
+        method!("SearchSnippet/get", MAIL, search_snippet::get),
         method!("Blob/copy", CORE, blobs::copy),
     ],
     states: |context, viewer, account, wants| Box::pin(states(context, viewer, account, wants)),
     routes: |routes| {
         routes
-            .route("/jmap/upload/{account}", post(blob_transfer::upload))
-            .route("/jmap/upload/{account}/", post(blob_transfer::upload))
-            .route("/jmap/download/{account}/{blob}/{*name}", get(blob_transfer::download))
+            .route("/jmap/upload/{account}", post(blob_upload::upload))
+            .route("/jmap/upload/{account}/", post(blob_upload::upload))
+            .route("/jmap/download/{account}/{blob}/{*name}", get(blob_download::download))
             .route(
                 "/jmap/view/{account}/{email}",
                 get(view::handle_view).layer(map_response(view::add_frame_headers)),

@@ -1,4 +1,4 @@
-//! Read methods for emails and threads: `/get`, `/changes` and `Email/parse`.
+//! Read methods for emails: `Email/get`, `Email/changes` and `Email/parse`.
 
 use posthouse_mime::Header;
 use posthouse_store::{ChangeSet, Email, EmailFilter, EmailId, EmailQuery, QueryStart, ThreadId};
@@ -31,7 +31,7 @@ pub(super) fn parse_get(call: &MethodCall, arguments: &Object) -> Result<GetRequ
 }
 
 /// Lists all emails, or one per thread, for a `/get` call without `ids`.
-async fn list_all_ids(
+pub(super) async fn list_all_ids(
     mail: &MailAccount,
     collapse: bool,
 ) -> Result<Vec<(EmailId, ThreadId)>, MethodError> {
@@ -145,22 +145,6 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
     )
 }
 
-pub(super) async fn get_threads(call: &mut MethodCall, all: Object) -> MethodResult {
-    let get = parse_get(call, &all)?;
-    get.check_properties(&["id", "emailIds"])?;
-    let mail = MailAccount::from_call(call).await?;
-    let wanted = match &get.ids {
-        Some(all) => all.iter().filter_map(|id| ids::parse_thread(id)).collect(),
-        None => list_all_ids(&mail, true).await?.into_iter().map(|(_, id)| id).collect(),
-    };
-    let found = mail.emails.threads(wanted).await?;
-    let records = found.value.into_iter().map(|thread| {
-        let emails: Vec<_> = thread.emails.into_iter().map(ids::email).collect();
-        json!({ "id": ids::thread(thread.id), "emailIds": emails })
-    });
-    Ok(get.response(&mail.state(found.state), records))
-}
-
 pub(super) fn change_lists<Id: Copy>(
     changed: &ChangeSet<Id>,
     id: fn(Id) -> String,
@@ -178,17 +162,5 @@ pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodR
         &mail.state(changed.upto),
         changed.more,
         change_lists(&changed, ids::email),
-    ))
-}
-
-pub(super) async fn thread_changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    let (changes, mail) = (ChangesRequest::parse(&arguments)?, MailAccount::from_call(call).await?);
-    let since =
-        mail.parse_state(&changes.since_state).ok_or_else(ChangesRequest::cannot_calculate)?;
-    let changed = mail.emails.thread_changes(since, changes.max_ids() as u32).await?.value;
-    Ok(changes.response(
-        &mail.state(changed.upto),
-        changed.more,
-        change_lists(&changed, ids::thread),
     ))
 }

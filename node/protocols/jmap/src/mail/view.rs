@@ -24,10 +24,9 @@ pub(super) use image_proxy::handle_remote_image;
 pub(super) use images::{ImageReferences, MessageLocation};
 
 use super::{
-    MailAccount,
-    blob_transfer::{HttpError, acquire_permit},
-    blobs,
+    MailAccount, blobs,
     blocking::run_blocking,
+    http_error::{HttpError, acquire_permit},
     message::ParsedMessage,
 };
 use crate::{

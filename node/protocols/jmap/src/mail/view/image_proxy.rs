@@ -19,7 +19,7 @@ use super::{find_image_references, images};
 use crate::{
     mail::{
         MailAccount, PERMIT_TIMEOUT,
-        blob_transfer::SANDBOX_CSP,
+        blob_download::SANDBOX_CSP,
         blobs,
         blocking::run_blocking,
         message::{ParsedMessage, sniff_inline_type},
