@@ -10,9 +10,9 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use flate2::{Compression, write::GzEncoder};
 use parking_lot::Mutex;
+use posthouse_mime::html::escape_html;
 
 use crate::{
-    escape::escape_markup,
     headers,
     ui_routing::{AdminPort, UiRoute},
 };
@@ -122,7 +122,7 @@ fn page(text: &str, bootstrap_json: &str) -> Response {
 
 /// Escapes text for use as an HTML attribute value.
 fn escape_attribute(text: &str) -> String {
-    escape_markup(text).replace('\'', "&#39;")
+    escape_html(text).replace('\'', "&#39;")
 }
 
 /// Serves a static file. Names under `assets/` contain a content hash, so those files can be cached

@@ -12,9 +12,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{any, get},
 };
+use posthouse_mime::html::escape_html;
 use posthouse_net::xml::Element;
-
-use crate::escape::escape_markup;
 
 /// The IMAP port with implicit TLS.
 pub(crate) const IMAPS_PORT: u16 = 993;
@@ -40,7 +39,7 @@ pub fn autodiscover_router(host: &str) -> Router {
     ] {
         router = router.route(path, any(autodiscover));
     }
-    router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(escape_markup(host))
+    router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(escape_html(host))
 }
 
 /// Returns the text of the first `EMailAddress` element, at any depth and in any namespace.
@@ -61,7 +60,7 @@ async fn autodiscover(State(host): State<String>, request_body: Bytes) -> Respon
     }
     let address = Element::parse_lenient(&request_body).ok().as_ref().and_then(email_address);
     let address = address.filter(|address| !address.contains(['"', '>'])).unwrap_or_default();
-    let address = escape_markup(&address);
+    let address = escape_html(&address);
     let protocol = |kind: &str, port: u16| {
         format!(
             "<Protocol><Type>{kind}</Type><Server>{host}</Server><Port>{port}</Port><LoginName>{address}</LoginName>\

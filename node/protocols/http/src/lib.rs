@@ -9,7 +9,6 @@
 mod assets;
 mod autodiscover;
 mod dav;
-mod escape;
 pub mod headers;
 mod idle_timeout;
 mod kdc_proxy;

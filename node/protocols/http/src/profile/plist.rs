@@ -1,8 +1,7 @@
 //! Writes XML property lists for Apple devices.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-
-use crate::escape::escape_markup;
+use posthouse_mime::html::escape_html;
 
 const PROLOGUE: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
     <!DOCTYPE plist PUBLIC \"-//Apple//DTD PLIST 1.0//EN\" \"http://www.apple.com/DTDs/PropertyList-1.0.dtd\">\n\
@@ -54,5 +53,5 @@ impl Dict {
 /// invalidate the whole document.
 fn escape_xml(text: &str) -> String {
     let is_representable = |c: &char| !c.is_control() && !matches!(c, '\u{fffe}' | '\u{ffff}');
-    escape_markup(&text.chars().filter(is_representable).collect::<String>())
+    escape_html(&text.chars().filter(is_representable).collect::<String>())
 }
