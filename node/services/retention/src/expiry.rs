@@ -39,6 +39,18 @@ const BATCH_DELAY: Duration = Duration::from_millis(20);
 /// The ephemeral space that stores the last run.
 const LAST_RUN_SPACE: &str = "clean-out";
 
+/// A retention policy.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = KeepingView)]
+pub struct RetentionView {
+    /// The values set at this level.
+    pub set: RetentionRules,
+    /// The inherited values, which apply where nothing is set at this level.
+    pub inherited: RetentionRules,
+    /// With `dry_run`, the mail that would be deleted now.
+    pub preview: Option<ExpiryPreview>,
+}
+
 /// The result of a retention policy run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]

@@ -6,7 +6,7 @@ use futures_util::{StreamExt, stream};
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{Account, RetentionPolicy, RetentionScope};
 use posthouse_store::MailboxId;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{ExpiryRunner, FolderPolicy, effective_policy, expires_mail};
@@ -18,7 +18,7 @@ const CONCURRENT_MAILBOXES: usize = 4;
 const MAX_LISTED_FOLDERS: usize = 20;
 
 /// The messages that a retention policy would delete now.
-#[derive(Debug, Default, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = CleanOutPreview)]
 pub struct ExpiryPreview {
     /// The number of messages that would be deleted from the scanned mailboxes.
@@ -35,7 +35,7 @@ pub struct ExpiryPreview {
 }
 
 /// A folder that would lose messages.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = CleanOutLine)]
 pub struct ExpiryPreviewFolder {
     /// The owner of the folder.

@@ -8,7 +8,7 @@ use posthouse_store::{
     Folder, FolderId, FolderUse, Item, ItemParts, MailAddress, MailEnvelope, MailboxId,
     MessageStructure, Query, Refusal, Request, Response, Stores, UidSet,
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::RetentionError;
@@ -20,7 +20,7 @@ const MAX_TEXT_BYTES: usize = 200_000;
 const MAX_ADDRESSES: usize = 20;
 
 /// A mail folder.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = KeptFolder)]
 pub struct RetainedFolder {
     /// The folder id.
@@ -34,7 +34,7 @@ pub struct RetainedFolder {
 }
 
 /// A message in a list.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = KeptLine)]
 pub struct RetainedMessageSummary {
     /// The UID of the message in its folder.
@@ -52,7 +52,7 @@ pub struct RetainedMessageSummary {
 }
 
 /// A page of the messages in a folder, newest first.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = KeptLines)]
 pub struct RetainedMessagePage {
     /// The messages on this page, at most 50.
@@ -62,7 +62,7 @@ pub struct RetainedMessagePage {
 }
 
 /// A message with its text.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = KeptLetter)]
 pub struct RetainedMessage {
     /// The summary of the message.
