@@ -5,31 +5,90 @@
 //! the OpenAPI document.
 #![forbid(unsafe_code)]
 
+mod accounts;
+mod aliases;
+mod appearance;
 mod backups;
+mod calendars;
+mod client_certificates;
 mod cluster;
+mod contacts;
+mod credentials;
+mod domains;
+mod groups;
+mod imports;
+mod leavers;
 mod mail;
+mod proxy_auth;
+mod recoverable_items;
+mod resources;
+mod retained_mailboxes;
+mod sharing;
 mod sources;
+mod templates;
 mod token;
 mod updates;
+mod users;
 
+pub use accounts::{AccountInput, AccountView, PersonView, RightsName};
+pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
+pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
 pub use backups::LastBackup;
+pub use calendars::{
+    CalendarImport, CalendarInput, CalendarKind, CalendarList, CalendarView, NotImported,
+    OthersCalendarView, PublicationInput, PublicationView,
+};
+pub use client_certificates::{
+    AuthorityInput, CertificateInput, CertificateView, ClientCertificates, TrustedAuthorityView,
+    UserCertificate,
+};
 pub use cluster::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome,
     ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView, InviteState,
     InviteView, MembershipChange, MoveState, MoveView, NewInvite, PlannedAction, WaitingNode,
 };
+pub use contacts::{ContactInput, ContactPage, ContactView};
+pub use credentials::{
+    AccessRuleInput, AccessRuleView, AppPasswordInput, AppPasswordView, CredentialsView,
+    NewAppPassword, UnlockInput,
+};
+pub use domains::{DomainInput, DomainView};
+pub use groups::{GroupInput, GroupPage, GroupView, MemberChange, Senders};
+pub use imports::{
+    DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TableReading,
+    TableText, UserTable,
+};
+pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};
 pub use mail::{
     Correction, DnsRecordView, LogLine, LogLines, LogSearch, MailCount, MailReport, MessageEvent,
     MessageList, MessageReason, MessageSearch, RelayTest,
+};
+pub use proxy_auth::{ProxyInput, ProxyView};
+pub use recoverable_items::{
+    FolderContentKind, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,
+    MailboxAuditList, OriginalFolderView, RecoverableFolderList, RecoverableFolderView,
+    RecoverableItemList, RecoverableItemView, RecoveryResultView,
+};
+pub use resources::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
+pub use retained_mailboxes::{RetainedMailboxPage, RetainedMailboxView, TransferTargetInput};
+pub use sharing::{
+    AccessLevel, ColleagueView, DelegateInput, MailFolderList, MailFolderName, MailFolderView,
+    PublicFoldersView, ShareInput, ShareView, SharedMailboxInput, SharedMailboxPage,
+    SharedMailboxView,
 };
 pub use sources::{
     SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
     SourceReport,
 };
+pub use templates::{Template, TemplateView};
 pub use token::LocalToken;
 pub use updates::{
     InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundState, UpdateRound,
     UpdateStatus,
+};
+pub use users::{
+    MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState, RemovalView, UserInput,
+    UserPage, UserView,
 };
 
 /// The path prefix of the API.

@@ -58,7 +58,7 @@ mod sieve;
 mod sort;
 mod sources;
 mod status;
-pub(crate) mod templates;
+mod templates;
 mod time_ranges;
 mod tls;
 mod updates;

@@ -35,7 +35,7 @@ pub use web_ui::with_web_ui;
 /// Stored types that are exported only for the golden-file tests.
 #[doc(hidden)]
 pub mod stored {
-    pub use crate::api::templates::Template;
+    pub use posthouse_api_types::Template;
 }
 
 use std::sync::Arc;

@@ -2,54 +2,18 @@
 
 use std::{collections::HashSet, sync::Arc};
 
+use posthouse_api_types::{AccountInput, AccountView, PersonView};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Change,
     ChangeRefusedError, DomainId, MailLimits, Person, Rights, SendAs, User, key, name, new_id,
 };
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::escalation;
 use crate::{Caller, HttpContext, Problem, validate};
-
-/// The administrative rights of an account.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum RightsName {
-    /// No administrative rights.
-    #[default]
-    None,
-    /// Manages the accounts of the account's own domain.
-    OwnDomain,
-    /// Reads everything.
-    ReadOnly,
-    /// Reads and changes everything.
-    Full,
-}
-
-impl From<Rights> for RightsName {
-    fn from(rights: Rights) -> Self {
-        match rights {
-            Rights::None => Self::None,
-            Rights::OwnDomain => Self::OwnDomain,
-            Rights::ReadOnly => Self::ReadOnly,
-            Rights::Full => Self::Full,
-        }
-    }
-}
-
-impl From<RightsName> for Rights {
-    fn from(rights: RightsName) -> Self {
-        match rights {
-            RightsName::None => Self::None,
-            RightsName::OwnDomain => Self::OwnDomain,
-            RightsName::ReadOnly => Self::ReadOnly,
-            RightsName::Full => Self::Full,
-        }
-    }
-}
 
 /// Paging, filtering and sorting of a list.
 #[derive(Deserialize, IntoParams)]
@@ -82,73 +46,36 @@ impl Page {
     }
 }
 
-/// The fields common to all accounts.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AccountView {
-    /// The account ID.
-    pub(crate) id: Uuid,
-    /// The domain ID.
-    pub(crate) domain: Uuid,
-    /// The domain name.
-    pub(crate) domain_name: String,
-    /// The name within the domain: a login name, a group name or an alias pattern.
-    pub(crate) name: String,
-    /// The display name.
-    pub(crate) display_name: String,
-    /// The primary address; empty if the account has none.
-    pub(crate) mail: String,
-    /// Additional addresses: local parts in the account's domain, or full addresses.
-    pub(crate) addresses: Vec<String>,
-    /// Whether the account comes from an external directory and is managed there.
-    pub(crate) mapped: bool,
-    /// Distinguished name in the external directory.
-    pub(crate) dn: String,
-    /// Whether the account is enabled.
-    pub(crate) enabled: bool,
-    /// The reason why the account is disabled.
-    pub(crate) disabled_because: String,
-    /// Whether the account appears in the address book.
-    pub(crate) published: bool,
-    /// Description for administrators.
-    pub(crate) description: String,
-    /// The creation time, in milliseconds since the Unix epoch.
-    pub(crate) created: u64,
-    /// The time of the last change.
-    pub(crate) changed: u64,
-}
-
-impl AccountView {
-    pub(crate) fn new(context: &HttpContext, account: &Account) -> Self {
-        let domain_name = domain_name(context, account.domain);
-        let mail = match account.kind {
-            AccountKind::Alias(_) => format!("{}@{domain_name}", account.name),
-            _ => context.directory.address_of(account).unwrap_or_default(),
-        };
-        let (mapped, dn) = match &account.origin {
-            AccountOrigin::Local => (false, String::new()),
-            AccountOrigin::Mapped { dn, .. } => (true, dn.clone()),
-        };
-        let (enabled, disabled_because) = match &account.state {
-            AccountState::Enabled => (true, String::new()),
-            AccountState::Disabled(cause) => (false, cause.clone()),
-        };
-        Self {
-            id: account.id.0,
-            domain: account.domain.0,
-            domain_name,
-            name: account.name.clone(),
-            display_name: account.display_name.clone(),
-            mail,
-            addresses: account.addresses.clone(),
-            mapped,
-            dn,
-            enabled,
-            disabled_because,
-            published: account.published,
-            description: account.description.clone(),
-            created: account.created.0,
-            changed: account.changed.0,
-        }
+pub(crate) fn account_view(context: &HttpContext, account: &Account) -> AccountView {
+    let domain_name = domain_name(context, account.domain);
+    let mail = match account.kind {
+        AccountKind::Alias(_) => format!("{}@{domain_name}", account.name),
+        _ => context.directory.address_of(account).unwrap_or_default(),
+    };
+    let (mapped, dn) = match &account.origin {
+        AccountOrigin::Local => (false, String::new()),
+        AccountOrigin::Mapped { dn, .. } => (true, dn.clone()),
+    };
+    let (enabled, disabled_because) = match &account.state {
+        AccountState::Enabled => (true, String::new()),
+        AccountState::Disabled(cause) => (false, cause.clone()),
+    };
+    AccountView {
+        id: account.id.0,
+        domain: account.domain.0,
+        domain_name,
+        name: account.name.clone(),
+        display_name: account.display_name.clone(),
+        mail,
+        addresses: account.addresses.clone(),
+        mapped,
+        dn,
+        enabled,
+        disabled_because,
+        published: account.published,
+        description: account.description.clone(),
+        created: account.created.0,
+        changed: account.changed.0,
     }
 }
 
@@ -156,37 +83,6 @@ impl AccountView {
 pub(super) fn domain_name(context: &HttpContext, id: DomainId) -> String {
     let found = context.directory.domains().into_iter().find(|domain| domain.id == id);
     found.map(|domain| domain.name.clone()).unwrap_or_default()
-}
-
-/// The fields that can be set on every account.
-#[derive(Clone, Default, Deserialize, ToSchema)]
-pub(crate) struct AccountInput {
-    /// The domain ID. The default is the primary domain. It cannot be changed later.
-    #[serde(default)]
-    pub(crate) domain: Option<Uuid>,
-    /// The name within the domain.
-    pub(crate) name: String,
-    /// The display name.
-    #[serde(default)]
-    pub(crate) display_name: String,
-    /// Additional addresses: local parts in the account's domain, or full addresses in local
-    /// domains.
-    #[serde(default)]
-    pub(crate) addresses: Vec<String>,
-    /// Whether the account appears in the address book. The default is true.
-    #[serde(default = "yes")]
-    pub(crate) published: bool,
-    /// Description for administrators.
-    #[serde(default)]
-    pub(crate) description: String,
-    /// The account's `changed` value when it was read. The request is rejected if the account has
-    /// changed since then.
-    #[serde(default)]
-    pub(crate) changed: Option<u64>,
-}
-
-const fn yes() -> bool {
-    true
 }
 
 /// Returns one page of the accounts of `kind` that are visible to the caller, and their total
@@ -629,66 +525,20 @@ pub(crate) async fn remove(
     Ok(())
 }
 
-/// A person's details in the address book.
-#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
-pub(crate) struct PersonView {
-    /// Given name.
-    given_name: String,
-    /// Surname.
-    surname: String,
-    /// Job title.
-    title: String,
-    /// Department.
-    department: String,
-    /// Company.
-    company: String,
-    /// Office.
-    office: String,
-    /// Business telephone.
-    phone: String,
-    /// Mobile telephone.
-    mobile: String,
-    /// Fax.
-    fax: String,
-    /// Home telephone.
-    home_phone: String,
-    /// Street, city, postal code, country.
-    postal_address: String,
-}
-
-impl PersonView {
-    pub(crate) fn from_person(person: &Person) -> Self {
-        Self {
-            given_name: person.given_name.clone(),
-            surname: person.surname.clone(),
-            title: person.title.clone(),
-            department: person.department.clone(),
-            company: person.company.clone(),
-            office: person.office.clone(),
-            phone: person.phone.clone(),
-            mobile: person.mobile.clone(),
-            fax: person.fax.clone(),
-            home_phone: person.home_phone.clone(),
-            postal_address: person.postal_address.clone(),
-        }
-    }
-
-    pub(crate) fn to_person(&self) -> Result<Person, Problem> {
-        Ok(Person {
-            given_name: validate::line("given_name", &self.given_name)?,
-            surname: validate::line("surname", &self.surname)?,
-            title: validate::line("title", &self.title)?,
-            department: validate::line("department", &self.department)?,
-            company: validate::line("company", &self.company)?,
-            office: validate::line("office", &self.office)?,
-            phone: validate::line("phone", &self.phone)?,
-            mobile: validate::line("mobile", &self.mobile)?,
-            fax: validate::line("fax", &self.fax)?,
-            home_phone: validate::line("home_phone", &self.home_phone)?,
-            postal_address: validate::text("postal_address", &self.postal_address)?,
-            // `None` keeps the photo, which is not edited here.
-            photo: None,
-        })
-    }
+pub(crate) fn validate_person(person: &PersonView) -> Result<Person, Problem> {
+    Ok(Person {
+        given_name: validate::line("given_name", &person.given_name)?,
+        surname: validate::line("surname", &person.surname)?,
+        title: validate::line("title", &person.title)?,
+        department: validate::line("department", &person.department)?,
+        company: validate::line("company", &person.company)?,
+        office: validate::line("office", &person.office)?,
+        phone: validate::line("phone", &person.phone)?,
+        mobile: validate::line("mobile", &person.mobile)?,
+        fax: validate::line("fax", &person.fax)?,
+        home_phone: validate::line("home_phone", &person.home_phone)?,
+        postal_address: validate::text("postal_address", &person.postal_address)?,
+        // `None` keeps the photo, which is not edited here.
+        photo: None,
+    })
 }

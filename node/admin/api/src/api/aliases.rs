@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{AliasInput, AliasPage, AliasView, DeadTarget};
 use posthouse_directory::{Account, AccountKind, AliasInfo, DomainId};
 use posthouse_retention::retained::FormerAddresses;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    accounts::{self, AccountInput, AccountView, Page},
+    accounts::{self, Page},
     users,
 };
 use crate::{
@@ -18,86 +17,42 @@ use crate::{
     problem::{Params, PathParams},
 };
 
-/// An alias.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AliasView {
-    #[serde(flatten)]
-    account: AccountView,
-    /// The delivery targets: full addresses, or names in the alias's domain.
-    targets: Vec<String>,
-    /// The targets that do not exist, such as removed users.
-    dead_targets: Vec<DeadTarget>,
-}
-
-/// A local address that belongs to no account.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct DeadTarget {
-    /// The address.
+/// Returns `None` if the address belongs to an account or its domain is not visible to the
+/// caller.
+pub(super) fn dead_target(
+    former: &FormerAddresses<'_>,
+    caller: &Caller,
     address: String,
-    /// An explanation of why the address does not exist.
-    why: &'static str,
-    /// The retained mailbox of the user who had the address.
-    pub(super) kept_mailbox: Option<Uuid>,
-    /// When that user was removed, in milliseconds since the Unix epoch.
-    removed: Option<u64>,
+) -> Option<DeadTarget> {
+    let end = former.undeliverable(&address).filter(|end| caller.can_see(end.domain))?;
+    let (kept_mailbox, removed) = end.retained.map(|(id, at)| (id.0, at.0)).unzip();
+    Some(DeadTarget { address, why: end.description().to_owned(), kept_mailbox, removed })
 }
 
-impl DeadTarget {
-    /// Returns `None` if the address belongs to an account or its domain is not visible to the
-    /// caller.
-    pub(super) fn from_address(
-        former: &FormerAddresses<'_>,
-        caller: &Caller,
-        address: String,
-    ) -> Option<Self> {
-        let end = former.undeliverable(&address).filter(|end| caller.can_see(end.domain))?;
-        let (kept_mailbox, removed) = end.retained.map(|(id, at)| (id.0, at.0)).unzip();
-        Some(Self { address, why: end.description(), kept_mailbox, removed })
-    }
+fn alias_view(context: &HttpContext, caller: &Caller, account: &Account) -> AliasView {
+    alias_view_with(context, caller, &FormerAddresses::new(&context.directory), account)
 }
 
-/// A page of aliases.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AliasPage {
-    /// The aliases on this page.
-    items: Vec<AliasView>,
-    /// The total number of aliases.
-    total: usize,
-}
-
-/// An alias to create or update.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct AliasInput {
-    #[serde(flatten)]
-    account: AccountInput,
-    /// The delivery targets: full addresses, or names in the alias's domain.
-    targets: Vec<String>,
-}
-
-impl AliasView {
-    fn from_account(context: &HttpContext, caller: &Caller, account: &Account) -> Self {
-        Self::new(context, caller, &FormerAddresses::new(&context.directory), account)
-    }
-
-    fn new(
-        context: &HttpContext,
-        caller: &Caller,
-        former: &FormerAddresses<'_>,
-        account: &Account,
-    ) -> Self {
-        let targets = match &account.kind {
-            AccountKind::Alias(info) => info.targets.clone(),
-            _ => Vec::new(),
-        };
-        let domain = accounts::domain_name(context, account.domain);
-        let full = |target: &String| match target.contains('@') {
-            true => target.clone(),
-            false => format!("{target}@{domain}"),
-        };
-        let dead = targets
-            .iter()
-            .filter_map(|target| DeadTarget::from_address(former, caller, full(target)));
-        Self { account: AccountView::new(context, account), dead_targets: dead.collect(), targets }
+fn alias_view_with(
+    context: &HttpContext,
+    caller: &Caller,
+    former: &FormerAddresses<'_>,
+    account: &Account,
+) -> AliasView {
+    let targets = match &account.kind {
+        AccountKind::Alias(info) => info.targets.clone(),
+        _ => Vec::new(),
+    };
+    let domain = accounts::domain_name(context, account.domain);
+    let full = |target: &String| match target.contains('@') {
+        true => target.clone(),
+        false => format!("{target}@{domain}"),
+    };
+    let dead = targets.iter().filter_map(|target| dead_target(former, caller, full(target)));
+    AliasView {
+        account: accounts::account_view(context, account),
+        dead_targets: dead.collect(),
+        targets,
     }
 }
 
@@ -161,7 +116,7 @@ pub(crate) async fn list_aliases(
 ) -> Json<AliasPage> {
     let (found, total) = accounts::list(&context, &caller, "alias", &page);
     let former = FormerAddresses::new(&context.directory);
-    let items = found.iter().map(|one| AliasView::new(&context, &caller, &former, one)).collect();
+    let items = found.iter().map(|one| alias_view_with(&context, &caller, &former, one)).collect();
     Json(AliasPage { items, total })
 }
 
@@ -174,7 +129,7 @@ pub(crate) async fn get_alias(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<AliasView>, Problem> {
     let account = accounts::find(&context, &caller, "alias", id)?;
-    Ok(Json(AliasView::from_account(&context, &caller, &account)))
+    Ok(Json(alias_view(&context, &caller, &account)))
 }
 
 /// Creates an alias.
@@ -189,7 +144,7 @@ pub(crate) async fn create_alias(
     let kind = kind(&context, &caller, domain, (&input, None))?;
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
     let account = accounts::put(&context, &caller, account).await?;
-    Ok((StatusCode::CREATED, Json(AliasView::from_account(&context, &caller, &account))))
+    Ok((StatusCode::CREATED, Json(alias_view(&context, &caller, &account))))
 }
 
 /// Updates an alias.
@@ -205,7 +160,7 @@ pub(crate) async fn update_alias(
     let kind = kind(&context, &caller, before.domain, (&input, Some(&before)))?;
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
     let account = accounts::replace(&context, &caller, &before, account).await?;
-    Ok(Json(AliasView::from_account(&context, &caller, &account)))
+    Ok(Json(alias_view(&context, &caller, &account)))
 }
 
 /// Removes an alias.

@@ -3,12 +3,11 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{AppearanceForm, AppearanceLink};
 use posthouse_directory::{Appearance, BrandingLink, DomainId, Rights, UserPermissions, name};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{domains, logos, relay::apply_audited};
+use super::{domains, relay::apply_audited};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 const MAX_LINKS: usize = 8;
@@ -21,105 +20,28 @@ const LINK_SCHEMES: [&str; 4] = ["https://", "http://", "mailto:", "tel:"];
 /// The longest session lifetime or idle timeout that can be configured.
 const MAX_SESSION_SECONDS: u64 = 2_592_000;
 
-/// The appearance settings of a domain, or the global ones. A domain inherits the global value of
-/// any field that it omits.
-#[derive(Default, Serialize, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct AppearanceForm {
-    /// The name that is shown instead of the product name.
-    name: Option<String>,
-    /// The primary colour, as `#rrggbb`. White text on it must have a contrast ratio of at least
-    /// 4.5:1.
-    colour: Option<String>,
-    /// The URL of the logo. The logo is set by a separate operation.
-    logo: Option<String>,
-    /// Up to 8 links for the sign-in page and the menu.
-    links: Option<Vec<AppearanceLink>>,
-    /// A notice for the sign-in page.
-    notice: Option<String>,
-    /// The host names that show this domain's sign-in page. Only full administrators can change
-    /// them.
-    hosts: Vec<String>,
-    /// The language to use when the browser requests no supported one, such as `de`.
-    language: Option<String>,
-    /// Whether mail is grouped into conversations by default.
-    conversations: Option<bool>,
-    /// Whether users' mail rules are accepted and run. Out-of-office replies are always allowed.
-    rules: Option<bool>,
-    /// Whether users' rules may forward mail to external addresses.
-    forward_outside: Option<bool>,
-    /// Whether users may load remote images in messages.
-    remote_pictures: Option<bool>,
-    /// Whether browsers may store mail for offline use.
-    offline: Option<bool>,
-    /// The maximum size of an attachment in webmail.
-    max_attachment_bytes: Option<u64>,
-    /// The default signature.
-    signature: Option<String>,
-    /// The maximum session lifetime. It applies if it is shorter than `http.session_seconds`.
-    session_seconds: Option<u64>,
-    /// The idle timeout. It applies if it is shorter than `http.idle_seconds`.
-    idle_seconds: Option<u64>,
-}
-
-/// A link, for example to the help desk or the legal notice.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct AppearanceLink {
-    /// The link text.
-    label: String,
-    /// The target, which starts with `https://`, `http://`, `mailto:` or `tel:`.
-    url: String,
-}
-
-impl From<Appearance> for AppearanceForm {
-    fn from(appearance: Appearance) -> Self {
-        let link = |BrandingLink { label, url }| AppearanceLink { label, url };
-        Self {
-            name: appearance.name,
-            colour: appearance.colour,
-            logo: appearance.logo.as_deref().map(logos::url),
-            links: appearance.links.map(|links| links.into_iter().map(link).collect()),
-            notice: appearance.notice,
-            hosts: appearance.hosts,
-            language: appearance.language,
-            conversations: appearance.conversations,
-            rules: appearance.allow.rules,
-            forward_outside: appearance.allow.forward_outside,
-            remote_pictures: appearance.allow.remote_pictures,
-            offline: appearance.allow.offline,
-            max_attachment_bytes: appearance.max_attachment_bytes,
-            signature: appearance.signature,
-            session_seconds: appearance.session_seconds,
-            idle_seconds: appearance.idle_seconds,
-        }
-    }
-}
-
-impl AppearanceForm {
-    fn validate(self, logo: Option<String>) -> Result<Appearance, Problem> {
-        let Self { rules, forward_outside, remote_pictures, offline, .. } = self;
-        let bytes = self.max_attachment_bytes;
-        Ok(Appearance {
-            name: validate_optional(self.name, |text| validate::line("name", text))?,
-            colour: validate_optional(self.colour, colour)?,
-            logo,
-            links: self.links.as_deref().map(links).transpose()?,
-            notice: validate_optional(self.notice, |text| validate::text("notice", text))?,
-            hosts: hosts(&self.hosts)?,
-            language: validate_optional(self.language, language)?,
-            conversations: self.conversations,
-            allow: UserPermissions { rules, forward_outside, remote_pictures, offline },
-            max_attachment_bytes: check_range("max_attachment_bytes", bytes, 1 << 10..=1 << 31)?,
-            signature: validate_optional(self.signature, |text| validate::text("signature", text))?,
-            session_seconds: check_range(
-                "session_seconds",
-                self.session_seconds,
-                300..=MAX_SESSION_SECONDS,
-            )?,
-            idle_seconds: check_range("idle_seconds", self.idle_seconds, 60..=MAX_SESSION_SECONDS)?,
-        })
-    }
+fn validate_form(form: AppearanceForm, logo: Option<String>) -> Result<Appearance, Problem> {
+    let AppearanceForm { rules, forward_outside, remote_pictures, offline, .. } = form;
+    let bytes = form.max_attachment_bytes;
+    Ok(Appearance {
+        name: validate_optional(form.name, |text| validate::line("name", text))?,
+        colour: validate_optional(form.colour, colour)?,
+        logo,
+        links: form.links.as_deref().map(links).transpose()?,
+        notice: validate_optional(form.notice, |text| validate::text("notice", text))?,
+        hosts: hosts(&form.hosts)?,
+        language: validate_optional(form.language, language)?,
+        conversations: form.conversations,
+        allow: UserPermissions { rules, forward_outside, remote_pictures, offline },
+        max_attachment_bytes: check_range("max_attachment_bytes", bytes, 1 << 10..=1 << 31)?,
+        signature: validate_optional(form.signature, |text| validate::text("signature", text))?,
+        session_seconds: check_range(
+            "session_seconds",
+            form.session_seconds,
+            300..=MAX_SESSION_SECONDS,
+        )?,
+        idle_seconds: check_range("idle_seconds", form.idle_seconds, 60..=MAX_SESSION_SECONDS)?,
+    })
 }
 
 /// Validates an optional string. A blank string counts as absent.
@@ -266,7 +188,7 @@ async fn set(
     form: AppearanceForm,
 ) -> Result<Json<AppearanceForm>, Problem> {
     let before = context.directory.configured_appearance(scope.domain);
-    let appearance = form.validate(before.logo.clone())?;
+    let appearance = validate_form(form, before.logo.clone())?;
     if caller.rights != Rights::Full {
         check_domain_admin_limits(context, &before, &appearance)?;
     }

@@ -7,6 +7,7 @@ use axum::{
     extract::State,
     http::{HeaderMap, Uri},
 };
+use posthouse_api_types::logo_url;
 use posthouse_auth::DeviceKind;
 use posthouse_directory::{Appearance, Preferences, key};
 use posthouse_http::{Peer, headers};
@@ -14,7 +15,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
-use super::{logos, negotiate, session};
+use super::{negotiate, session};
 use crate::{Caller, HttpContext};
 
 /// The initial data of the web UI.
@@ -72,7 +73,7 @@ fn appearance_json(
     let mut fields = vec![
         ("name", json!(appearance.name)),
         ("colour", json!(appearance.colour)),
-        ("logo", json!(appearance.logo.as_deref().map(logos::url))),
+        ("logo", json!(appearance.logo.as_deref().map(logo_url))),
         ("links", json!(appearance.links)),
         ("notice", json!(appearance.notice)),
         ("language", json!(appearance.language)),

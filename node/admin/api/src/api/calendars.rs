@@ -4,6 +4,7 @@
 mod entries;
 mod export;
 mod import;
+pub(super) mod naming;
 mod publication;
 mod url;
 
@@ -14,129 +15,24 @@ pub(crate) use publication::*;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{CalendarInput, CalendarList, CalendarView, OthersCalendarView};
 use posthouse_directory::{ShareAccess, new_id};
 use posthouse_store::{
     FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Refusal, Request, Response,
 };
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use self::url::dav_url;
+use self::{
+    naming::{describe, display_name, kind_label, kind_of, purpose_of},
+    url::dav_url,
+};
 use super::{
     accounts,
-    sharing::{
-        AccessLevel, ColleagueView, ShareView,
-        mailbox_access::{self, MailboxAccess},
-        shares,
-    },
+    sharing::{colleague_view, mailbox_access::MailboxAccess, shares},
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
-
-/// The kind of objects in a collection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum CalendarKind {
-    /// Events, and any other objects that clients store in calendars.
-    Calendar,
-    /// Tasks.
-    Tasks,
-    /// Notes.
-    Notes,
-    /// Contacts.
-    Contacts,
-}
-
-impl CalendarKind {
-    fn from_purpose(purpose: FolderUse) -> Self {
-        match purpose {
-            FolderUse::Tasks => Self::Tasks,
-            FolderUse::Notes => Self::Notes,
-            FolderUse::Contacts => Self::Contacts,
-            _ => Self::Calendar,
-        }
-    }
-
-    fn purpose(self) -> FolderUse {
-        match self {
-            Self::Calendar => FolderUse::Calendar,
-            Self::Tasks => FolderUse::Tasks,
-            Self::Notes => FolderUse::Notes,
-            Self::Contacts => FolderUse::Contacts,
-        }
-    }
-
-    /// Returns the name of this kind in messages.
-    fn label(self) -> &'static str {
-        match self {
-            Self::Calendar => "calendar",
-            Self::Tasks => "list of tasks",
-            Self::Notes => "notebook",
-            Self::Contacts => "address book",
-        }
-    }
-}
-
-/// A calendar, task list, notebook or address book.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CalendarView {
-    /// The collection ID.
-    id: String,
-    /// The kind of objects in the collection.
-    kind: CalendarKind,
-    /// The display name.
-    name: String,
-    /// Number of events, tasks, notes or contacts in it.
-    objects: u32,
-    /// The CalDAV or CardDAV URL.
-    address: String,
-    /// The users and groups with whom the collection is shared.
-    shares: Vec<ShareView>,
-    /// The publication settings, if the calendar is published.
-    publication: Option<PublicationView>,
-}
-
-/// A calendar or address book that another account has shared.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct OthersCalendarView {
-    /// The collection ID, which is unique per owner.
-    id: String,
-    /// The kind of objects in the collection.
-    kind: CalendarKind,
-    /// The display name.
-    name: String,
-    /// Number of events, tasks, notes or contacts in it.
-    objects: u32,
-    /// The CalDAV or CardDAV URL.
-    address: String,
-    /// The owner.
-    owner: ColleagueView,
-    /// The access level.
-    access: AccessLevel,
-    /// Whether the collection is shown in clients.
-    subscribed: bool,
-}
-
-/// All calendars and address books that are visible to a user.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CalendarList {
-    /// The user's own collections.
-    items: Vec<CalendarView>,
-    /// The collections shared with the user.
-    others: Vec<OthersCalendarView>,
-    /// The owners whose shared collections cannot be listed at the moment.
-    silent: Vec<ColleagueView>,
-}
-
-/// A new calendar or address book.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct CalendarInput {
-    /// The display name.
-    name: String,
-    /// The kind of collection.
-    kind: CalendarKind,
-}
 
 /// A new name for a collection.
 #[derive(Deserialize, ToSchema)]
@@ -144,15 +40,6 @@ pub(crate) struct CalendarInput {
 pub(crate) struct CalendarName {
     /// The display name.
     name: String,
-}
-
-fn display_name(folder: &ObjectFolder) -> String {
-    folder.property(Property::NAME).unwrap_or(&folder.slug).to_owned()
-}
-
-/// Returns the kind and name of a folder, for the audit log.
-pub(super) fn describe(folder: &ObjectFolder) -> String {
-    format!("the {} {}", CalendarKind::from_purpose(folder.purpose).label(), display_name(folder))
 }
 
 fn name_property(name: &str) -> Result<(String, Vec<Property>), Problem> {
@@ -168,12 +55,12 @@ fn view(context: &HttpContext, home: &MailboxAccess, folder: &ObjectFolder) -> C
     let owner = home.owner.id;
     CalendarView {
         id: folder.id.0.to_string(),
-        kind: CalendarKind::from_purpose(folder.purpose),
+        kind: kind_of(folder.purpose),
         name: display_name(folder),
         objects: folder.exists,
         address: dav_url(&context.host, folder.purpose, owner, &folder.slug),
         shares: shares(context, owner, folder.id.0),
-        publication: PublicationView::for_listing(context, home, folder.id.0),
+        publication: publication::listing_view(context, home, folder.id.0),
     }
 }
 
@@ -190,7 +77,7 @@ async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<Calend
             // A room has no mailbox until it is first booked.
             Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => continue,
             _ => {
-                silent.push(ColleagueView::new(context, owner));
+                silent.push(colleague_view(context, owner));
                 continue;
             }
         };
@@ -202,11 +89,11 @@ async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<Calend
             let slug = url::shared_slug(folder.id);
             others.push(OthersCalendarView {
                 id: folder.id.0.to_string(),
-                kind: CalendarKind::from_purpose(folder.purpose),
+                kind: kind_of(folder.purpose),
                 name: display_name(&folder),
                 objects: folder.exists,
                 address: dav_url(&context.host, folder.purpose, viewer, &slug),
-                owner: ColleagueView::new(context, owner),
+                owner: colleague_view(context, owner),
                 access: access.into(),
                 subscribed: opened.is_subscribed(folder.id.0),
             });
@@ -223,7 +110,7 @@ async fn create(
     let (name, properties) = name_property(&input.name)?;
     // The slug is independent of the name, because clients keep the path when the folder is
     // renamed.
-    let (purpose, slug) = (input.kind.purpose(), new_id().to_string());
+    let (purpose, slug) = (purpose_of(input.kind), new_id().to_string());
     let created =
         home.change(context, ObjectChange::CreateFolder { purpose, slug, properties }).await?;
     let Response::ObjectFolders(folders) = created else {
@@ -232,7 +119,7 @@ async fn create(
     let created =
         folders.first().ok_or_else(|| Problem::internal("a folder was made and not told"))?;
     let rights = context.directory.initial_shares(&home.owner, None, created.id.0);
-    home.apply(context, rights, format!("made the {} {name}", input.kind.label())).await?;
+    home.apply(context, rights, format!("made the {} {name}", kind_label(input.kind))).await?;
     Ok((StatusCode::CREATED, Json(view(context, home, created))))
 }
 
@@ -245,7 +132,7 @@ async fn rename(
     let before = home.folder(context, folder).await?;
     let (name, properties) = name_property(&input.name)?;
     home.change(context, ObjectChange::SetProperties { folder: before.id, properties }).await?;
-    let label = CalendarKind::from_purpose(before.purpose).label();
+    let label = kind_label(kind_of(before.purpose));
     home.audit(context, format!("renamed the {label} {} to {name}", display_name(&before))).await?;
     Ok(Json(view(context, home, &home.folder(context, folder).await?)))
 }

@@ -3,6 +3,10 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{
+    AuthorityInput, CertificateInput, CertificateView, ClientCertificates, TrustedAuthorityView,
+    UserCertificate,
+};
 use posthouse_auth::{CredentialId, RegisteredCertificate, Registrar, TrustedCa};
 use posthouse_directory::{AccountId, key};
 use posthouse_http::Peer;
@@ -19,39 +23,10 @@ use crate::{
     problem::{Params, PathParams},
 };
 
-/// A client certificate with which a user signs in.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CertificateView {
-    /// The ID of the registration.
-    id: Uuid,
-    /// The label.
-    label: String,
-    /// The certificate's subject.
-    subject: String,
-    /// The SHA-256 fingerprint.
-    fingerprint: String,
-    /// When the certificate was registered, in milliseconds since the Unix epoch.
-    registered: u64,
-    /// When the certificate expires; null if an older version of the server registered it.
-    ends: Option<u64>,
-}
-
-impl CertificateView {
-    fn from_registration((id, stored): (CredentialId, RegisteredCertificate)) -> Self {
-        let fingerprint = stored.fingerprint();
-        let RegisteredCertificate { label, subject, registered, ends, .. } = stored;
-        Self { id: id.0, label, subject, fingerprint, registered, ends }
-    }
-}
-
-/// A certificate to register.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct CertificateInput {
-    /// The certificate in PEM format.
-    certificate: String,
-    /// A label for the certificate.
-    #[serde(default)]
-    label: String,
+fn certificate_view((id, stored): (CredentialId, RegisteredCertificate)) -> CertificateView {
+    let fingerprint = stored.fingerprint();
+    let RegisteredCertificate { label, subject, registered, ends, .. } = stored;
+    CertificateView { id: id.0, label, subject, fingerprint, registered, ends }
 }
 
 /// Identifies a certificate.
@@ -72,7 +47,7 @@ pub(crate) async fn list_certificates(
 ) -> Result<Json<Vec<CertificateView>>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
     let registered = context.auth.certificates(account.id);
-    Ok(Json(registered.into_iter().map(CertificateView::from_registration).collect()))
+    Ok(Json(registered.into_iter().map(certificate_view).collect()))
 }
 
 /// Registers a client certificate. Anyone who has its private key can then sign in as the user.
@@ -157,7 +132,7 @@ pub(crate) async fn own_certificates(
     caller: Caller,
 ) -> Result<Json<OwnCertificates>, Problem> {
     let registered = context.auth.certificates(credentials::caller_account(&caller)?.id);
-    let certificates = registered.into_iter().map(CertificateView::from_registration).collect();
+    let certificates = registered.into_iter().map(certificate_view).collect();
     Ok(Json(OwnCertificates { asked: is_requested(&context), certificates }))
 }
 
@@ -197,48 +172,6 @@ pub(crate) async fn remove_own_certificate(
     remove(&context, &caller, account.id, &params).await
 }
 
-/// The trusted CAs and the registered client certificates.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ClientCertificates {
-    /// Whether mail clients are asked for a certificate (setting `auth.certificates.ask`).
-    asked: bool,
-    /// The CAs whose certificates are trusted to identify users.
-    authorities: Vec<TrustedAuthorityView>,
-    /// Up to 200 registered certificates, earliest expiry first.
-    registered: Vec<UserCertificate>,
-    /// The total number of registered certificates.
-    total: usize,
-}
-
-/// A CA that is trusted to issue client certificates.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TrustedAuthorityView {
-    /// The CA's subject.
-    subject: String,
-    /// The SHA-256 fingerprint.
-    fingerprint: String,
-    /// When the CA certificate expires, in milliseconds since the Unix epoch.
-    ends: u64,
-}
-
-/// A client certificate and its user.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct UserCertificate {
-    /// The user ID.
-    user: Uuid,
-    /// The user's address or name.
-    user_name: String,
-    /// The certificate.
-    certificate: CertificateView,
-}
-
-/// The CAs to trust.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct AuthorityInput {
-    /// One or more certificates in PEM format.
-    certificate: String,
-}
-
 /// Identifies a CA.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -266,7 +199,7 @@ pub(crate) async fn client_certificates(
     let view = |((account, id), stored)| {
         let found = context.directory.account(account)?;
         let user_name = context.directory.address_of(&found).unwrap_or_else(|| found.name.clone());
-        let certificate = CertificateView::from_registration((id, stored));
+        let certificate = certificate_view((id, stored));
         Some(UserCertificate { user: account.0, user_name, certificate })
     };
     Json(ClientCertificates {

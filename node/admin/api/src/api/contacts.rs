@@ -3,61 +3,30 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{ContactInput, ContactPage, ContactView, PersonView};
 use posthouse_directory::{Account, AccountKind, Person};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::accounts::{self, AccountInput, AccountView, Page, PersonView};
+use super::accounts::{self, Page};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
 };
 
-/// A contact.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ContactView {
-    #[serde(flatten)]
-    account: AccountView,
-    /// Personal details.
-    person: PersonView,
-}
-
-/// A page of contacts.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ContactPage {
-    /// The contacts on this page.
-    items: Vec<ContactView>,
-    /// The total number of contacts.
-    total: usize,
-}
-
-/// A contact to create or update.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct ContactInput {
-    #[serde(flatten)]
-    account: AccountInput,
-    /// Personal details.
-    #[serde(default)]
-    person: PersonView,
-}
-
-impl ContactView {
-    fn new(context: &HttpContext, account: &Account) -> Self {
-        let none = Person::default();
-        let person = match &account.kind {
-            AccountKind::Contact(person) => person,
-            _ => &none,
-        };
-        Self {
-            account: AccountView::new(context, account),
-            person: PersonView::from_person(person),
-        }
+fn contact_view(context: &HttpContext, account: &Account) -> ContactView {
+    let none = Person::default();
+    let person = match &account.kind {
+        AccountKind::Contact(person) => person,
+        _ => &none,
+    };
+    ContactView {
+        account: accounts::account_view(context, account),
+        person: PersonView::from(person),
     }
 }
 
 fn kind(input: &ContactInput) -> Result<AccountKind, Problem> {
-    Ok(AccountKind::Contact(input.person.to_person()?))
+    Ok(AccountKind::Contact(accounts::validate_person(&input.person)?))
 }
 
 /// Lists contacts.
@@ -69,7 +38,7 @@ pub(crate) async fn list_contacts(
     Params(page): Params<Page>,
 ) -> Json<ContactPage> {
     let (found, total) = accounts::list(&context, &caller, "contact", &page);
-    let items = found.iter().map(|account| ContactView::new(&context, account)).collect();
+    let items = found.iter().map(|account| contact_view(&context, account)).collect();
     Json(ContactPage { items, total })
 }
 
@@ -82,7 +51,7 @@ pub(crate) async fn get_contact(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<ContactView>, Problem> {
     let account = accounts::find(&context, &caller, "contact", id)?;
-    Ok(Json(ContactView::new(&context, &account)))
+    Ok(Json(contact_view(&context, &account)))
 }
 
 /// Creates a contact.
@@ -96,7 +65,7 @@ pub(crate) async fn create_contact(
     let kind = kind(&input)?;
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
     let account = accounts::put(&context, &caller, account).await?;
-    Ok((StatusCode::CREATED, Json(ContactView::new(&context, &account))))
+    Ok((StatusCode::CREATED, Json(contact_view(&context, &account))))
 }
 
 /// Updates a contact.
@@ -112,7 +81,7 @@ pub(crate) async fn update_contact(
     let kind = kind(&input)?;
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
     let account = accounts::replace(&context, &caller, &before, account).await?;
-    Ok(Json(ContactView::new(&context, &account)))
+    Ok(Json(contact_view(&context, &account)))
 }
 
 /// Removes a contact.

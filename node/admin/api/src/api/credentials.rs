@@ -9,6 +9,10 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{AppendHeaders, IntoResponse, Response},
 };
+use posthouse_api_types::{
+    AccessRuleInput, AccessRuleView, AppPasswordInput, AppPasswordView, CredentialsView,
+    NewAppPassword, UnlockInput,
+};
 use posthouse_auth::{AccessRule, CredentialId, Network, Service, TotpState};
 use posthouse_directory::{Account, AccountId, Change, DocumentSpace, Relay};
 use posthouse_http::Peer;
@@ -18,48 +22,6 @@ use uuid::Uuid;
 
 use super::{accounts, networks, session};
 use crate::{Caller, HttpContext, Input, Problem, access, problem::PathParams};
-
-/// An app password. The password itself is shown only once, when it is created.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AppPasswordView {
-    /// The ID of the app password.
-    id: Uuid,
-    /// The name of the app password.
-    name: String,
-    /// The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
-    /// An empty list means all except `http`.
-    services: Vec<String>,
-    /// The creation time, in milliseconds since the Unix epoch.
-    created: u64,
-    /// The time of the last use, which can lag by up to an hour.
-    last_used: Option<u64>,
-    /// The client address of the last use.
-    last_address: Option<String>,
-    /// The service of the last use.
-    last_service: Option<String>,
-}
-
-/// A user's credentials other than the account password.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CredentialsView {
-    /// The app passwords, newest first.
-    app_passwords: Vec<AppPasswordView>,
-    /// Whether the web UI requires a second factor.
-    totp: bool,
-    /// The number of unused recovery codes.
-    recovery_codes: usize,
-}
-
-/// An app password to create.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct AppPasswordInput {
-    /// A name, such as that of the device.
-    name: String,
-    /// The services for which it is valid: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
-    /// An empty list means all except `http`.
-    #[serde(default)]
-    services: Vec<String>,
-}
 
 /// An app password to create for the caller.
 // This type holds a secret, so it must not implement `Debug`.
@@ -77,16 +39,6 @@ pub(crate) struct OwnAppPasswordInput {
     /// Code of the second factor, or a recovery code.
     #[serde(default)]
     code: String,
-}
-
-/// A new app password, which is shown only once.
-// This type holds a secret, so it must not implement `Debug`.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct NewAppPassword {
-    /// The ID of the app password.
-    id: Uuid,
-    /// The password to enter in the client.
-    password: String,
 }
 
 /// The secret of a second factor that is being set up. It is shown only once.
@@ -374,14 +326,6 @@ pub(crate) async fn sign_out_user(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The user or IP address to unlock.
-#[derive(Deserialize, ToSchema)]
-#[schema(as = Locked)]
-pub(crate) struct UnlockInput {
-    /// A user name or an IP address.
-    name: String,
-}
-
 /// Ends the lockout of a user or an IP address on all nodes.
 #[utoipa::path(post, path = "/unlock", tag = "credentials", request_body = UnlockInput,
     responses((status = 204, description = "Unlocked")))]
@@ -401,55 +345,11 @@ pub(crate) async fn unlock(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Restricts the networks from which a service may be used. Rules for one of the user's groups take
-/// precedence over rules for all users. The client address must be in a network of at least one
-/// applicable rule.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct AccessRuleInput {
-    /// The rule name.
-    name: String,
-    /// The services: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`. An empty list means all
-    /// services.
-    #[serde(default)]
-    services: Vec<String>,
-    /// The group to whose members the rule applies. The default is all users.
-    #[serde(default)]
-    group: Option<Uuid>,
-    /// The allowed networks, such as `192.0.2.0/24`, and network groups, such as `@office`. An
-    /// empty list allows no network.
-    #[serde(default)]
-    networks: Vec<String>,
-    /// Whether the rule is disabled.
-    #[serde(default)]
-    disabled: bool,
-}
-
-/// An access rule.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AccessRuleView {
-    /// The rule ID.
-    id: Uuid,
-    /// The rule name.
-    name: String,
-    /// The services; empty for all services.
-    services: Vec<String>,
-    /// The group to whose members the rule applies; null for all users.
-    group: Option<Uuid>,
-    /// The group name; null if the group was removed.
-    group_name: Option<String>,
-    /// The allowed networks.
-    networks: Vec<String>,
-    /// Whether the rule is disabled.
-    disabled: bool,
-}
-
-impl AccessRuleView {
-    fn new(context: &HttpContext, id: Uuid, rule: AccessRule) -> Self {
-        let AccessRule { name, services, group, networks, disabled } = rule;
-        let known = group.and_then(|group| context.directory.account(AccountId(group)));
-        let group_name = known.map(|group| group.name.clone());
-        Self { id, name, services, group, group_name, networks, disabled }
-    }
+fn access_rule_view(context: &HttpContext, id: Uuid, rule: AccessRule) -> AccessRuleView {
+    let AccessRule { name, services, group, networks, disabled } = rule;
+    let known = group.and_then(|group| context.directory.account(AccountId(group)));
+    let group_name = known.map(|group| group.name.clone());
+    AccessRuleView { id, name, services, group, group_name, networks, disabled }
 }
 
 /// Returns the access rules that apply to a group, each with its group. Rules that cannot be parsed
@@ -469,7 +369,7 @@ pub(crate) async fn list_access_rules(
     let rules = context.directory.scan::<AccessRule>(&[]).into_iter();
     Json(
         rules
-            .map(|(id, rule)| AccessRuleView::new(&context, id, rule.unwrap_or_else(broken)))
+            .map(|(id, rule)| access_rule_view(&context, id, rule.unwrap_or_else(broken)))
             .collect(),
     )
 }
@@ -560,5 +460,5 @@ async fn put_rule(
     let (space, key) = (DocumentSpace::AccessRule, id.as_bytes().to_vec());
     let change = Change::PutDocument { space, key, value: Some(text) };
     context.directory.change(caller.actor.clone(), change).await?;
-    Ok(Json(AccessRuleView::new(context, id, rule)))
+    Ok(Json(access_rule_view(context, id, rule)))
 }

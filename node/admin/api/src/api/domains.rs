@@ -3,74 +3,35 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{DomainInput, DomainView};
 use posthouse_directory::{AccountFilter, Change, Domain, DomainId, LeaverPolicy, new_id};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
-/// A mail domain.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct DomainView {
-    /// The domain ID.
-    id: Uuid,
-    /// The domain name.
-    name: String,
-    /// Other names for the same domain.
-    aliases: Vec<String>,
-    /// Whether names without a domain belong to this domain. Exactly one domain is primary.
-    primary: bool,
-    /// Description for administrators.
-    description: String,
-    /// The number of accounts in the domain.
-    accounts: usize,
-}
-
-/// A domain to create or update.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct DomainInput {
-    /// The domain name. Changing it renames the domain and keeps the old name as an alias.
-    name: String,
-    /// Other names for the same domain.
-    #[serde(default)]
-    aliases: Vec<String>,
-    /// Whether the domain becomes the primary domain.
-    #[serde(default)]
-    primary: bool,
-    /// Description for administrators.
-    #[serde(default)]
-    description: String,
-}
-
-impl DomainView {
-    fn new(context: &HttpContext, domain: &Domain) -> Self {
-        let listing =
-            AccountFilter { domain: Some(domain.id), limit: 1, ..AccountFilter::default() };
-        Self {
-            id: domain.id.0,
-            name: domain.name.clone(),
-            aliases: domain.aliases.clone(),
-            primary: domain.primary,
-            description: domain.description.clone(),
-            accounts: context.directory.list(&listing).1,
-        }
+fn domain_view(context: &HttpContext, domain: &Domain) -> DomainView {
+    let listing = AccountFilter { domain: Some(domain.id), limit: 1, ..AccountFilter::default() };
+    DomainView {
+        id: domain.id.0,
+        name: domain.name.clone(),
+        aliases: domain.aliases.clone(),
+        primary: domain.primary,
+        description: domain.description.clone(),
+        accounts: context.directory.list(&listing).1,
     }
 }
 
-impl DomainInput {
-    fn domain(&self, id: DomainId) -> Result<Domain, Problem> {
-        Ok(Domain {
-            id,
-            name: validate::line("name", &self.name)?.to_lowercase(),
-            aliases: validate::lines("aliases", &self.aliases)?
-                .into_iter()
-                .map(|alias| alias.to_lowercase())
-                .collect(),
-            primary: self.primary,
-            description: validate::text("description", &self.description)?,
-        })
-    }
+fn validate_domain(input: &DomainInput, id: DomainId) -> Result<Domain, Problem> {
+    Ok(Domain {
+        id,
+        name: validate::line("name", &input.name)?.to_lowercase(),
+        aliases: validate::lines("aliases", &input.aliases)?
+            .into_iter()
+            .map(|alias| alias.to_lowercase())
+            .collect(),
+        primary: input.primary,
+        description: validate::text("description", &input.description)?,
+    })
 }
 
 pub(super) fn find(
@@ -92,7 +53,7 @@ async fn put(
 ) -> Result<Json<DomainView>, Problem> {
     let id = domain.id.0;
     context.directory.change(caller.actor.clone(), Change::PutDomain(domain)).await?;
-    Ok(Json(DomainView::new(context, &*find(context, caller, id)?)))
+    Ok(Json(domain_view(context, &*find(context, caller, id)?)))
 }
 
 /// Lists the domains that the caller may see, the primary one first.
@@ -103,7 +64,7 @@ pub(crate) async fn list_domains(
 ) -> Json<Vec<DomainView>> {
     let domains = context.directory.domains();
     let seen = domains.iter().filter(|domain| caller.can_see(domain.id));
-    Json(seen.map(|domain| DomainView::new(&context, domain)).collect())
+    Json(seen.map(|domain| domain_view(&context, domain)).collect())
 }
 
 /// Returns a domain.
@@ -114,7 +75,7 @@ pub(crate) async fn get_domain(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<DomainView>, Problem> {
-    Ok(Json(DomainView::new(&context, &*find(&context, &caller, id)?)))
+    Ok(Json(domain_view(&context, &*find(&context, &caller, id)?)))
 }
 
 /// Creates a domain.
@@ -125,7 +86,7 @@ pub(crate) async fn create_domain(
     caller: Caller,
     Input(input): Input<DomainInput>,
 ) -> Result<(StatusCode, Json<DomainView>), Problem> {
-    let domain = input.domain(DomainId(new_id()))?;
+    let domain = validate_domain(&input, DomainId(new_id()))?;
     Ok((StatusCode::CREATED, put(&context, &caller, domain).await?))
 }
 
@@ -143,7 +104,7 @@ pub(crate) async fn update_domain(
         return Err(Problem::invalid("primary", "exactly one domain is primary")
             .remedy("Make another domain primary; this one then no longer is."));
     }
-    put(&context, &caller, input.domain(before.id)?).await
+    put(&context, &caller, validate_domain(&input, before.id)?).await
 }
 
 /// Removes a domain. The domain must have no accounts.

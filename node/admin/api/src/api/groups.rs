@@ -3,42 +3,22 @@
 use std::{collections::HashSet, sync::Arc};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{GroupInput, GroupPage, GroupView, MemberChange};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, Change, GroupInfo, MailLimits, SendAs,
 };
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    accounts::{self, AccountInput, AccountView, Page, RightsName},
-    credentials, escalation,
-    group_senders::Senders,
+    accounts::{self, Page},
+    credentials, escalation, group_senders,
 };
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
 };
-
-/// A group.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct GroupView {
-    #[serde(flatten)]
-    account: AccountView,
-    /// Number of direct members.
-    member_count: usize,
-    /// The rights that members receive.
-    rights: RightsName,
-    /// Whether members can exchange mail only within their own domain.
-    own_domain_only: bool,
-    /// Whether members may send mail from the group's addresses.
-    members_may_send_as: bool,
-    /// The senders who may send mail to the group.
-    senders: Senders,
-    /// Whether `senders` was set locally. Otherwise it comes from the group's external directory,
-    /// or allows anyone.
-    senders_decided_here: bool,
-}
 
 /// A group with its members.
 #[derive(Serialize, ToSchema)]
@@ -64,62 +44,24 @@ pub(crate) struct Member {
     mail: String,
 }
 
-/// A page of groups.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct GroupPage {
-    /// The groups on this page.
-    items: Vec<GroupView>,
-    /// The total number of groups.
-    total: usize,
+fn mail_limits(input: &GroupInput) -> MailLimits {
+    MailLimits { own_domain_only: input.own_domain_only, message_bytes: None }
 }
 
-/// A group to create or update.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct GroupInput {
-    #[serde(flatten)]
-    account: AccountInput,
-    /// Direct members: users, groups, contacts.
-    #[serde(default)]
-    members: Vec<Uuid>,
-    /// The rights that members receive.
-    #[serde(default)]
-    rights: RightsName,
-    /// Whether members can exchange mail only within their own domain.
-    #[serde(default)]
-    own_domain_only: bool,
-    /// Whether members may send mail from the group's addresses. If omitted, the value is
-    /// unchanged; a new group starts with false.
-    #[serde(default)]
-    members_may_send_as: Option<bool>,
-    /// The senders who may send mail to the group. If omitted, the value is unchanged; a new group
-    /// accepts mail from anyone.
-    #[serde(default)]
-    senders: Option<Senders>,
-}
-
-impl GroupInput {
-    fn mail_limits(&self) -> MailLimits {
-        MailLimits { own_domain_only: self.own_domain_only, message_bytes: None }
-    }
-}
-
-impl GroupView {
-    fn new(context: &HttpContext, account: &Account) -> Self {
-        let info = info(account);
-        Self {
-            account: AccountView::new(context, account),
-            member_count: info.members.len(),
-            rights: info.rights.into(),
-            own_domain_only: context
-                .directory
-                .own_mail_limits(account.id)
-                .unwrap_or(MailLimits::OWN_DOMAIN_ONLY)
-                .own_domain_only,
-            members_may_send_as: context.directory.send_as(account.id).members,
-            senders: Senders::for_group(context, account),
-            senders_decided_here: context.directory.local_sender_restrictions(account.id)
-                != Ok(None),
-        }
+fn group_view(context: &HttpContext, account: &Account) -> GroupView {
+    let info = info(account);
+    GroupView {
+        account: accounts::account_view(context, account),
+        member_count: info.members.len(),
+        rights: info.rights.into(),
+        own_domain_only: context
+            .directory
+            .own_mail_limits(account.id)
+            .unwrap_or(MailLimits::OWN_DOMAIN_ONLY)
+            .own_domain_only,
+        members_may_send_as: context.directory.send_as(account.id).members,
+        senders: group_senders::for_group(context, account),
+        senders_decided_here: context.directory.local_sender_restrictions(account.id) != Ok(None),
     }
 }
 
@@ -138,7 +80,7 @@ impl GroupDetail {
                 mail: context.directory.address_of(&member).unwrap_or_default(),
             })
             .collect();
-        Self { group: GroupView::new(context, account), members }
+        Self { group: group_view(context, account), members }
     }
 }
 
@@ -185,14 +127,15 @@ fn mail_policy_changes(
     group: &Account,
     input: &GroupInput,
 ) -> Result<Vec<Change>, Problem> {
-    let limits = accounts::mail_limit_changes(context, group, input.mail_limits());
+    let limits = accounts::mail_limit_changes(context, group, mail_limits(input));
     let may_send = input.members_may_send_as.map(|members| SendAs { members });
     let may_send = may_send.map(|wanted| accounts::send_as_changes(context, group, wanted));
     let changes = [limits, may_send.unwrap_or_default()].concat();
     if !changes.is_empty() {
         escalation::check_no_cross_domain_members(context, caller, group)?;
     }
-    let senders = input.senders.map(|senders| senders.set(context, group)).transpose()?;
+    let senders =
+        input.senders.map(|senders| group_senders::set(senders, context, group)).transpose()?;
     Ok([changes, senders.unwrap_or_default()].concat())
 }
 
@@ -204,7 +147,7 @@ pub(crate) async fn list_groups(
     Params(page): Params<Page>,
 ) -> Json<GroupPage> {
     let (found, total) = accounts::list(&context, &caller, "group", &page);
-    let items = found.iter().map(|account| GroupView::new(&context, account)).collect();
+    let items = found.iter().map(|account| group_view(&context, account)).collect();
     Json(GroupPage { items, total })
 }
 
@@ -258,17 +201,6 @@ pub(crate) async fn update_group(
     let limits = mail_policy_changes(&context, &caller, &account, &input)?;
     let account = accounts::replace_with(&context, &caller, &before, account, limits).await?;
     Ok(Json(GroupDetail::new(&context, &caller, &account)))
-}
-
-/// The members to add to and remove from a group.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct MemberChange {
-    /// The users, groups and contacts to add.
-    #[serde(default)]
-    add: Vec<Uuid>,
-    /// The accounts to remove.
-    #[serde(default)]
-    remove: Vec<Uuid>,
 }
 
 /// Adds and removes group members. Other members are unaffected, even if they are changed

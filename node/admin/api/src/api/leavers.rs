@@ -3,62 +3,14 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{LeaverChoice, LeaverMailInput, LeaverMailView};
 use posthouse_directory::{
     Account, AccountId, Change, DeliveryTarget, DomainId, LeaverMail, LeaverPolicy,
 };
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, aliases, domains};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
-
-/// How mail for a leaver is handled.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum LeaverChoice {
-    /// The domain's policy applies. For a domain, this means `keep`.
-    #[default]
-    Domain,
-    /// Mail is still delivered to the mailbox.
-    Keep,
-    /// Mail is forwarded.
-    Forward,
-    /// Mail is rejected, and the sender is notified.
-    Reject,
-}
-
-/// How mail is handled for a user who is disabled or has expired.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct LeaverMailView {
-    /// The handling that is set at this level.
-    mail: LeaverChoice,
-    /// The forwarding address; empty if mail is not forwarded.
-    to: String,
-    /// Whether the mailbox keeps a copy of forwarded mail.
-    copy: bool,
-    /// Whether the domain allows mail for leavers to be forwarded to external addresses.
-    outside: bool,
-    /// A description of the effective handling.
-    holds: String,
-}
-
-/// The handling to set for a leaver's mail.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct LeaverMailInput {
-    /// The handling.
-    mail: LeaverChoice,
-    /// The forwarding target: a name in the same domain, or a full address.
-    #[serde(default)]
-    to: String,
-    /// Whether the mailbox keeps a copy of forwarded mail.
-    #[serde(default)]
-    copy: bool,
-    /// For domains only: whether mail may be forwarded to external addresses. If omitted, the value
-    /// is unchanged.
-    #[serde(default)]
-    outside: Option<bool>,
-}
 
 fn describe(mail: &LeaverMail) -> String {
     match mail {
@@ -71,64 +23,66 @@ fn describe(mail: &LeaverMail) -> String {
     }
 }
 
-impl LeaverMailView {
-    fn new(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> Self {
-        let (choice, to, copy) = match chosen {
-            None => (LeaverChoice::Domain, String::new(), false),
-            Some(LeaverMail::Keep) => (LeaverChoice::Keep, String::new(), false),
-            Some(LeaverMail::Forward { to, copy }) => (LeaverChoice::Forward, to.clone(), *copy),
-            Some(LeaverMail::Reject) => (LeaverChoice::Reject, String::new(), false),
-        };
-        let holds = describe(chosen.unwrap_or(&domain.mail));
-        Self { mail: choice, to, copy, outside: domain.outside, holds }
-    }
-
-    fn for_user(context: &HttpContext, account: &Account) -> Result<Json<Self>, Problem> {
-        let own = context.directory.leaver_mail(account.id)?;
-        Ok(Json(Self::new(own.as_ref(), &context.directory.leaver_policy(account.domain)?)))
-    }
-
-    fn for_domain(context: &HttpContext, domain: DomainId) -> Result<Json<Self>, Problem> {
-        let policy = context.directory.leaver_policy(domain)?;
-        Ok(Json(Self::new(Some(&policy.mail), &policy)))
-    }
+fn policy_view(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> LeaverMailView {
+    let (choice, to, copy) = match chosen {
+        None => (LeaverChoice::Domain, String::new(), false),
+        Some(LeaverMail::Keep) => (LeaverChoice::Keep, String::new(), false),
+        Some(LeaverMail::Forward { to, copy }) => (LeaverChoice::Forward, to.clone(), *copy),
+        Some(LeaverMail::Reject) => (LeaverChoice::Reject, String::new(), false),
+    };
+    let holds = describe(chosen.unwrap_or(&domain.mail));
+    LeaverMailView { mail: choice, to, copy, outside: domain.outside, holds }
 }
 
-impl LeaverMailInput {
-    /// Validates the input. Returns `None` if the domain's policy applies.
-    fn mail(
-        &self,
-        context: &HttpContext,
-        caller: &Caller,
-        domain: DomainId,
-        outside: bool,
-        own: Option<AccountId>,
-    ) -> Result<Option<LeaverMail>, Problem> {
-        Ok(match self.mail {
-            LeaverChoice::Domain => None,
-            LeaverChoice::Keep => Some(LeaverMail::Keep),
-            LeaverChoice::Reject => Some(LeaverMail::Reject),
-            LeaverChoice::Forward => {
-                let to = validate_forward_target(context, domain, &self.to, outside, own)?;
-                let before = match own {
-                    Some(user) => context.directory.leaver_mail(user).ok().flatten(),
-                    None => context.directory.leaver_policy(domain).ok().map(|policy| policy.mail),
-                };
-                // Clients write back what they have read, so an unchanged target is not checked
-                // again.
-                let is_new = !matches!(&before, Some(LeaverMail::Forward { to: previous, .. }) if *previous == to);
-                // A name without a domain belongs to this domain.
-                if is_new
-                    && to.contains('@')
-                    && aliases::is_restricted_list_in_other_domain(context, caller, &to)
-                {
-                    let text = "a list in another domain is not open to everybody";
-                    return Err(Problem::forbidden(text));
-                }
-                Some(LeaverMail::Forward { to, copy: self.copy })
+fn user_policy_view(
+    context: &HttpContext,
+    account: &Account,
+) -> Result<Json<LeaverMailView>, Problem> {
+    let own = context.directory.leaver_mail(account.id)?;
+    Ok(Json(policy_view(own.as_ref(), &context.directory.leaver_policy(account.domain)?)))
+}
+
+fn domain_policy_view(
+    context: &HttpContext,
+    domain: DomainId,
+) -> Result<Json<LeaverMailView>, Problem> {
+    let policy = context.directory.leaver_policy(domain)?;
+    Ok(Json(policy_view(Some(&policy.mail), &policy)))
+}
+
+/// Validates the input. Returns `None` if the domain's policy applies.
+fn validate_policy(
+    input: &LeaverMailInput,
+    context: &HttpContext,
+    caller: &Caller,
+    domain: DomainId,
+    outside: bool,
+    own: Option<AccountId>,
+) -> Result<Option<LeaverMail>, Problem> {
+    Ok(match input.mail {
+        LeaverChoice::Domain => None,
+        LeaverChoice::Keep => Some(LeaverMail::Keep),
+        LeaverChoice::Reject => Some(LeaverMail::Reject),
+        LeaverChoice::Forward => {
+            let to = validate_forward_target(context, domain, &input.to, outside, own)?;
+            let before = match own {
+                Some(user) => context.directory.leaver_mail(user).ok().flatten(),
+                None => context.directory.leaver_policy(domain).ok().map(|policy| policy.mail),
+            };
+            // Clients write back what they have read, so an unchanged target is not checked
+            // again.
+            let is_new = !matches!(&before, Some(LeaverMail::Forward { to: previous, .. }) if *previous == to);
+            // A name without a domain belongs to this domain.
+            if is_new
+                && to.contains('@')
+                && aliases::is_restricted_list_in_other_domain(context, caller, &to)
+            {
+                let text = "a list in another domain is not open to everybody";
+                return Err(Problem::forbidden(text));
             }
-        })
-    }
+            Some(LeaverMail::Forward { to, copy: input.copy })
+        }
+    })
 }
 
 /// Checks that the forwarding target is allowed and can receive mail.
@@ -169,7 +123,7 @@ pub(crate) async fn get_user_leaver_mail(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    LeaverMailView::for_user(&context, &account)
+    user_policy_view(&context, &account)
 }
 
 /// Sets how a user's mail is handled once the user is disabled or has expired. It can be set in
@@ -187,13 +141,20 @@ pub(crate) async fn set_user_leaver_mail(
         return Err(Problem::invalid("outside", "this is said for a whole domain"));
     }
     let policy = context.directory.leaver_policy(account.domain)?;
-    let mail = input.mail(&context, &caller, account.domain, policy.outside, Some(account.id))?;
+    let mail = validate_policy(
+        &input,
+        &context,
+        &caller,
+        account.domain,
+        policy.outside,
+        Some(account.id),
+    )?;
     let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
     let holds = mail.as_ref().map_or_else(|| "what the domain says".to_owned(), describe);
     let text = format!("mail for {name}, once the user has left: {holds}");
     let changes = vec![LeaverMail::set(account.id, mail.as_ref()), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    LeaverMailView::for_user(&context, &account)
+    user_policy_view(&context, &account)
 }
 
 /// Returns how mail is handled for a domain's disabled or expired users.
@@ -205,7 +166,7 @@ pub(crate) async fn get_domain_leaver_mail(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    LeaverMailView::for_domain(&context, domain.id)
+    domain_policy_view(&context, domain.id)
 }
 
 /// Sets how mail is handled for a domain's disabled or expired users who have no setting of their
@@ -221,7 +182,8 @@ pub(crate) async fn set_domain_leaver_mail(
     let domain = domains::find(&context, &caller, id)?;
     let before = context.directory.leaver_policy(domain.id).unwrap_or_default();
     let outside = input.outside.unwrap_or(before.outside);
-    let mail = input.mail(&context, &caller, domain.id, outside, None)?.unwrap_or_default();
+    let mail =
+        validate_policy(&input, &context, &caller, domain.id, outside, None)?.unwrap_or_default();
     let text = format!(
         "mail for those who left {}: {}; {} be forwarded to other domains",
         domain.name,
@@ -231,5 +193,5 @@ pub(crate) async fn set_domain_leaver_mail(
     let policy = LeaverPolicy { mail, outside };
     let changes = vec![LeaverPolicy::set(domain.id, Some(&policy)), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    LeaverMailView::for_domain(&context, domain.id)
+    domain_policy_view(&context, domain.id)
 }

@@ -11,14 +11,11 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_api_types::AppearanceForm;
 use posthouse_directory::{Appearance, Change};
 use uuid::Uuid;
 
-use super::{
-    API_PREFIX,
-    appearance::{AppearanceForm, AppearanceScope},
-    relay::apply_audited,
-};
+use super::{appearance::AppearanceScope, relay::apply_audited};
 use crate::{Caller, HttpContext, Problem, problem::PathParams};
 
 const MAX_LOGO_BYTES: usize = 100 << 10;
@@ -26,11 +23,6 @@ const MAX_LOGO_BYTES: usize = 100 << 10;
 /// fetching resources, and gives it a unique origin.
 const LOGO_CSP: &str =
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'; sandbox";
-
-/// Returns the URL path of a logo.
-pub(super) fn url(name: &str) -> String {
-    format!("{API_PREFIX}/logos/{name}")
-}
 
 /// Detects the media type from the content.
 fn media_type(image: &[u8]) -> Option<&'static str> {

@@ -3,57 +3,13 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{ProxyInput, ProxyView};
 use posthouse_auth::ProxyGrant;
 use posthouse_directory::{AccountId, DomainId};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, networks};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
-
-/// A user or group that may act as other users.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ProxyView {
-    /// The ID of the user, or of the group whose members have the right.
-    id: Uuid,
-    /// The name of the user or group.
-    name: String,
-    /// `user` or `group`.
-    kind: String,
-    /// The allowed networks, separated by commas; empty for all networks.
-    networks: String,
-    /// The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them.
-    services: Vec<String>,
-    /// The users, and the groups whose members, the account may act as. If `domains` is also empty,
-    /// it may act as any user.
-    accounts: Vec<Uuid>,
-    /// The names of `accounts` in the same order; an empty string for a removed account.
-    account_names: Vec<String>,
-    /// The domains whose users the account may act as.
-    domains: Vec<Uuid>,
-    /// The names of `domains` in the same order; an empty string for a removed domain.
-    domain_names: Vec<String>,
-}
-
-/// The networks, services and users to which a proxy grant is restricted.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct ProxyInput {
-    /// Comma-separated networks, addresses and network groups such as `@office`; empty for all
-    /// networks.
-    #[serde(default)]
-    networks: String,
-    /// The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them.
-    #[serde(default)]
-    services: Vec<String>,
-    /// The users, and the groups whose direct or nested members, the account may act as. If
-    /// `domains` is also empty, it may act as any user.
-    #[serde(default)]
-    accounts: Vec<Uuid>,
-    /// The domains whose users the account may act as.
-    #[serde(default)]
-    domains: Vec<Uuid>,
-}
 
 /// Lists the accounts that may act as other users.
 #[utoipa::path(get, path = "/proxies", tag = "sign-on", responses((status = 200, body = [ProxyView])))]

@@ -7,15 +7,16 @@ mod types;
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{
+    ItemSelectionInput, MailboxAuditList, RecoverableFolderList, RecoverableItemList,
+    RecoveryResultView,
+};
 use posthouse_http::Peer;
 use uuid::Uuid;
 
 use self::{
     operations::RecoverableItems,
-    types::{
-        ItemSelectionInput, MailboxAuditList, MailboxAuditParams, RecoverableFolderList,
-        RecoverableItemList, RecoverableItemQuery, RecoveryResultView,
-    },
+    types::{MailboxAuditParams, RecoverableItemQuery},
 };
 use crate::{
     Caller, HttpContext, Input, Problem,

@@ -8,13 +8,14 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use posthouse_api_types::{MailboxTransferView, RemovalView};
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, MailboxTransfer,
 };
 use posthouse_retention::retained;
 use posthouse_store::{MailboxId, Quota, Refusal, Request, Response as StoreResponse, Usage};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::accounts;
@@ -42,52 +43,26 @@ pub(crate) struct RemovalParams {
     dry_run: bool,
 }
 
-/// The effects of removing a user.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct RemovalView {
-    /// Whether the account stays, disabled, because its external directory still has it.
-    stays: bool,
-    /// The number of messages in the mailbox.
-    messages: u64,
-    /// The total size of the messages.
-    bytes: u64,
-    /// The mailbox transfer, if any.
-    successor: Option<MailboxTransferView>,
+pub(super) fn transfer_view(
+    context: &HttpContext,
+    transfer: MailboxTransfer,
+) -> MailboxTransferView {
+    let account = context.directory.account(transfer.to);
+    MailboxTransferView {
+        id: transfer.to.0,
+        name: account.map(|account| address_or_name(context, &account)).unwrap_or_default(),
+        folder: transfer.folder,
+        messages: transfer.messages,
+        problem: transfer.problem,
+    }
 }
 
-/// The transfer of a removed user's mailbox to another user.
-#[derive(Serialize, ToSchema)]
-#[schema(as = SuccessorView)]
-pub(crate) struct MailboxTransferView {
-    /// The ID of the target user.
-    id: Uuid,
-    /// The address of the target user.
-    name: String,
-    /// The destination folder in the target's mailbox.
-    folder: String,
-    /// The number of messages at the start of the transfer. The usage of the source mailbox shows
-    /// how many remain.
-    messages: u64,
-    /// The reason why the transfer is stalled; empty if it is progressing.
-    problem: String,
-}
-
-impl MailboxTransferView {
-    pub(super) fn new(context: &HttpContext, transfer: MailboxTransfer) -> Self {
-        let account = context.directory.account(transfer.to);
-        Self {
-            id: transfer.to.0,
-            name: account.map(|account| address_or_name(context, &account)).unwrap_or_default(),
-            folder: transfer.folder,
-            messages: transfer.messages,
-            problem: transfer.problem,
-        }
-    }
-
-    /// Returns the transfer in progress for an account that is being removed.
-    pub(super) fn for_account(context: &HttpContext, account: AccountId) -> Option<Self> {
-        Some(Self::new(context, context.directory.mailbox_transfer(account).ok()??))
-    }
+/// Returns the transfer in progress for an account that is being removed.
+pub(super) fn ongoing_transfer(
+    context: &HttpContext,
+    account: AccountId,
+) -> Option<MailboxTransferView> {
+    Some(transfer_view(context, context.directory.mailbox_transfer(account).ok()??))
 }
 
 pub(super) fn address_or_name(context: &HttpContext, account: &Account) -> String {
@@ -144,7 +119,7 @@ pub(crate) async fn remove_user(
                 used,
             )
             .await?;
-            view.successor = Some(MailboxTransferView::new(&context, found.clone()));
+            view.successor = Some(transfer_view(&context, found.clone()));
             transfer = Some(found);
         }
     }
@@ -199,7 +174,7 @@ fn check(
         retained::check_not_held(&context.directory, account.id, &name)?;
     }
     if !with_mailbox && let Some(ongoing) = context.directory.mailbox_transfer(account.id)? {
-        let to = MailboxTransferView::new(context, ongoing).name;
+        let to = transfer_view(context, ongoing).name;
         let text = format!("{name} is being removed: the mailbox goes to {to}");
         return Err(conflict("being_removed", text)
             .remedy("Wait until all messages are there, or say what becomes of the rest."));
@@ -298,10 +273,8 @@ async fn start_transfer(
     account: &Account,
     transfer: &MailboxTransfer,
 ) -> Result<(), Problem> {
-    let (name, to) = (
-        address_or_name(context, account),
-        MailboxTransferView::new(context, transfer.clone()).name,
-    );
+    let (name, to) =
+        (address_or_name(context, account), transfer_view(context, transfer.clone()).name);
     let text = format!("removes {name}; {to} gets the mailbox as \"{}\"", transfer.folder);
     let state = AccountState::Disabled("being removed".to_owned());
     let changes = vec![

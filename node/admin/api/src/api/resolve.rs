@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::DeadTarget;
 use posthouse_directory::DeliveryTarget;
 use posthouse_retention::retained::FormerAddresses;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use super::aliases::DeadTarget;
+use super::aliases::dead_target;
 use crate::{Caller, HttpContext, Problem, problem::Params, validate};
 
 /// The address to resolve.
@@ -83,9 +84,7 @@ pub(crate) async fn resolve_address(
     let former = FormerAddresses::new(&context.directory);
     let visited: std::collections::BTreeSet<_> =
         found.steps.iter().map(|step| step.address.clone()).collect();
-    let dead = visited
-        .into_iter()
-        .filter_map(|address| DeadTarget::from_address(&former, &caller, address));
+    let dead = visited.into_iter().filter_map(|address| dead_target(&former, &caller, address));
     Ok(Json(ResolutionView {
         removed_users: dead.filter(|dead| dead.kept_mailbox.is_some()).collect(),
         address,

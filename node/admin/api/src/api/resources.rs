@@ -4,15 +4,14 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 use posthouse_directory::{
     Account, AccountId, AccountKind, BookingPolicy, Change, ResourceInfo, ResourceKind,
 };
 use posthouse_groupware::booking::{DEFAULT_WINDOW_DAYS, MAX_WINDOW_DAYS};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::accounts::{self, AccountInput, AccountView, Page};
+use super::accounts::{self, Page};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -22,170 +21,80 @@ use crate::{
 /// The maximum number of managers of a resource, and of listed bookers.
 const MAX_MANAGERS: usize = 100;
 
-/// A room or a piece of equipment.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ResourceView {
-    #[serde(flatten)]
-    account: AccountView,
-    /// True for a room, false for equipment.
-    room: bool,
-    /// How many people a room holds.
-    capacity: Option<u32>,
-    /// The location.
-    place: String,
-    /// The users and groups who manage the resource and receive its mail, as far as they are
-    /// visible to the caller.
-    managers: Vec<Uuid>,
-    /// The names of `managers`, in the same order.
-    manager_names: Vec<String>,
-    /// The booking window: the number of days from now within which a booking must start.
-    window_days: u32,
-    /// Whether all users may book the resource. Otherwise only its managers and `bookers` may.
-    open_to_all: bool,
-    /// The users and groups who may book the resource, as far as they are visible to the caller.
-    bookers: Vec<Uuid>,
-    /// The names of `bookers`, in the same order.
-    booker_names: Vec<String>,
-    /// Whether the managers decide on requests from other users or beyond the booking window.
-    /// Otherwise such requests are declined.
-    ask_managers: bool,
+fn account_kind(
+    input: &ResourceInput,
+    context: &HttpContext,
+    caller: &Caller,
+    before: &[AccountId],
+) -> Result<AccountKind, Problem> {
+    let managers = match &input.managers {
+        Some(wanted) => validate_principals(context, caller, "managers", before, wanted)?,
+        None => before.to_vec(),
+    };
+    let kind = if input.room { ResourceKind::Room } else { ResourceKind::Equipment };
+    let place = validate::line("place", &input.place)?;
+    Ok(AccountKind::Resource(ResourceInfo { kind, capacity: input.capacity, place, managers }))
 }
 
-/// A page of resources.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ResourcePage {
-    /// The resources on this page.
-    items: Vec<ResourceView>,
-    /// The total number of resources.
-    total: usize,
-}
-
-/// A room or a piece of equipment to create or update.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct ResourceInput {
-    #[serde(flatten)]
-    account: AccountInput,
-    /// True for a room, false for equipment.
-    room: bool,
-    /// How many people a room holds.
-    #[serde(default)]
-    capacity: Option<u32>,
-    /// The location.
-    #[serde(default)]
-    place: String,
-    /// The users and groups who manage the resource and receive its mail. They replace the managers
-    /// that are visible to the caller. If omitted, the managers are unchanged.
-    #[serde(default)]
-    managers: Option<Vec<Uuid>>,
-    /// The booking window: the number of days from now within which a booking must start, up to
-    /// 1,080. This field, `open_to_all`, `bookers` and `ask_managers` are unchanged if omitted.
-    #[serde(default)]
-    window_days: Option<u32>,
-    /// Whether all users may book the resource. Otherwise only its managers and `bookers` may.
-    #[serde(default)]
-    open_to_all: Option<bool>,
-    /// The users and groups who may book the resource if it is not open to all. They replace the
-    /// bookers that are visible to the caller.
-    #[serde(default)]
-    bookers: Option<Vec<Uuid>>,
-    /// Whether the managers decide on requests from other users or beyond the booking window.
-    /// Otherwise such requests are declined.
-    #[serde(default)]
-    ask_managers: Option<bool>,
-}
-
-impl ResourceInput {
-    fn kind(
-        &self,
-        context: &HttpContext,
-        caller: &Caller,
-        before: &[AccountId],
-    ) -> Result<AccountKind, Problem> {
-        let managers = match &self.managers {
-            Some(wanted) => validate_principals(context, caller, "managers", before, wanted)?,
-            None => before.to_vec(),
-        };
-        let kind = if self.room { ResourceKind::Room } else { ResourceKind::Equipment };
-        let place = validate::line("place", &self.place)?;
-        Ok(AccountKind::Resource(ResourceInfo { kind, capacity: self.capacity, place, managers }))
-    }
-
-    /// Returns the changes that set the room's booking policy. The list is empty if the policy is
-    /// unchanged.
-    fn booking_changes(
-        &self,
-        context: &HttpContext,
-        caller: &Caller,
-        room: AccountId,
-    ) -> Result<Vec<Change>, Problem> {
-        let before = context.directory.booking_policy(room);
-        let window_days = match self.window_days.map(i64::from) {
-            None => before.window_days,
-            Some(DEFAULT_WINDOW_DAYS) => None,
-            Some(1..=MAX_WINDOW_DAYS) => self.window_days,
-            Some(_) => {
-                return Err(Problem::invalid(
-                    "window_days",
-                    format!("from 1 to {MAX_WINDOW_DAYS} days"),
-                ));
-            }
-        };
-        let known = before.bookers.as_deref().unwrap_or_default();
-        let bookers = match (self.open_to_all.unwrap_or(before.bookers.is_none()), &self.bookers) {
-            (true, _) => None,
-            (false, Some(wanted)) => {
-                Some(validate_principals(context, caller, "bookers", known, wanted)?)
-            }
-            (false, None) => Some(known.to_vec()),
-        };
-        let ask_managers = self.ask_managers.unwrap_or(before.ask_managers);
-        let after = BookingPolicy { window_days, bookers, ask_managers };
-        let is_unreadable = context.directory.get::<BookingPolicy>(room).is_err();
-        Ok((after != before || is_unreadable).then(|| after.set(room)).into_iter().collect())
-    }
-}
-
-/// The managers of a resource.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct ManagersInput {
-    /// The users and groups that replace the managers visible to the caller. A resource without
-    /// managers accepts no mail.
-    managers: Vec<Uuid>,
-    /// The resource's `changed` value when it was read. The request is rejected if the resource has
-    /// changed since then.
-    #[serde(default)]
-    changed: Option<u64>,
-}
-
-impl ResourceView {
-    fn new(context: &HttpContext, caller: &Caller, account: &Account) -> Self {
-        let none = ResourceInfo::default();
-        let info = match &account.kind {
-            AccountKind::Resource(info) => info,
-            _ => &none,
-        };
-        let seen = |ids: &[AccountId]| -> (Vec<Uuid>, Vec<String>) {
-            let all = ids.iter().filter_map(|id| context.directory.account(*id));
-            all.filter(|one| caller.can_see(one.domain))
-                .map(|one| (one.id.0, one.name.clone()))
-                .unzip()
-        };
-        let terms = context.directory.booking_policy(account.id);
-        let (managers, manager_names) = seen(&info.managers);
-        let (bookers, booker_names) = seen(terms.bookers.as_deref().unwrap_or_default());
-        Self {
-            account: AccountView::new(context, account),
-            room: info.kind == ResourceKind::Room,
-            capacity: info.capacity,
-            place: info.place.clone(),
-            managers,
-            manager_names,
-            window_days: terms.window_days.unwrap_or(DEFAULT_WINDOW_DAYS as u32),
-            open_to_all: terms.bookers.is_none(),
-            bookers,
-            booker_names,
-            ask_managers: terms.ask_managers,
+/// Returns the changes that set the room's booking policy. The list is empty if the policy is
+/// unchanged.
+fn booking_changes(
+    input: &ResourceInput,
+    context: &HttpContext,
+    caller: &Caller,
+    room: AccountId,
+) -> Result<Vec<Change>, Problem> {
+    let before = context.directory.booking_policy(room);
+    let window_days = match input.window_days.map(i64::from) {
+        None => before.window_days,
+        Some(DEFAULT_WINDOW_DAYS) => None,
+        Some(1..=MAX_WINDOW_DAYS) => input.window_days,
+        Some(_) => {
+            return Err(Problem::invalid(
+                "window_days",
+                format!("from 1 to {MAX_WINDOW_DAYS} days"),
+            ));
         }
+    };
+    let known = before.bookers.as_deref().unwrap_or_default();
+    let bookers = match (input.open_to_all.unwrap_or(before.bookers.is_none()), &input.bookers) {
+        (true, _) => None,
+        (false, Some(wanted)) => {
+            Some(validate_principals(context, caller, "bookers", known, wanted)?)
+        }
+        (false, None) => Some(known.to_vec()),
+    };
+    let ask_managers = input.ask_managers.unwrap_or(before.ask_managers);
+    let after = BookingPolicy { window_days, bookers, ask_managers };
+    let is_unreadable = context.directory.get::<BookingPolicy>(room).is_err();
+    Ok((after != before || is_unreadable).then(|| after.set(room)).into_iter().collect())
+}
+
+fn resource_view(context: &HttpContext, caller: &Caller, account: &Account) -> ResourceView {
+    let none = ResourceInfo::default();
+    let info = match &account.kind {
+        AccountKind::Resource(info) => info,
+        _ => &none,
+    };
+    let seen = |ids: &[AccountId]| -> (Vec<Uuid>, Vec<String>) {
+        let all = ids.iter().filter_map(|id| context.directory.account(*id));
+        all.filter(|one| caller.can_see(one.domain)).map(|one| (one.id.0, one.name.clone())).unzip()
+    };
+    let terms = context.directory.booking_policy(account.id);
+    let (managers, manager_names) = seen(&info.managers);
+    let (bookers, booker_names) = seen(terms.bookers.as_deref().unwrap_or_default());
+    ResourceView {
+        account: accounts::account_view(context, account),
+        room: info.kind == ResourceKind::Room,
+        capacity: info.capacity,
+        place: info.place.clone(),
+        managers,
+        manager_names,
+        window_days: terms.window_days.unwrap_or(DEFAULT_WINDOW_DAYS as u32),
+        open_to_all: terms.bookers.is_none(),
+        bookers,
+        booker_names,
+        ask_managers: terms.ask_managers,
     }
 }
 
@@ -198,7 +107,7 @@ pub(crate) async fn list_resources(
     Params(page): Params<Page>,
 ) -> Json<ResourcePage> {
     let (found, total) = accounts::list(&context, &caller, "resource", &page);
-    let items = found.iter().map(|account| ResourceView::new(&context, &caller, account)).collect();
+    let items = found.iter().map(|account| resource_view(&context, &caller, account)).collect();
     Json(ResourcePage { items, total })
 }
 
@@ -211,7 +120,7 @@ pub(crate) async fn get_resource(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<ResourceView>, Problem> {
     let account = accounts::find(&context, &caller, "resource", id)?;
-    Ok(Json(ResourceView::new(&context, &caller, &account)))
+    Ok(Json(resource_view(&context, &caller, &account)))
 }
 
 /// Creates a room or a piece of equipment. It receives mail only if it has an address and a
@@ -223,11 +132,11 @@ pub(crate) async fn create_resource(
     caller: Caller,
     Input(input): Input<ResourceInput>,
 ) -> Result<(StatusCode, Json<ResourceView>), Problem> {
-    let kind = input.kind(&context, &caller, &[])?;
+    let kind = account_kind(&input, &context, &caller, &[])?;
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
-    let terms = input.booking_changes(&context, &caller, account.id)?;
+    let terms = booking_changes(&input, &context, &caller, account.id)?;
     let account = accounts::put_with(&context, &caller, account, terms).await?;
-    Ok((StatusCode::CREATED, Json(ResourceView::new(&context, &caller, &account))))
+    Ok((StatusCode::CREATED, Json(resource_view(&context, &caller, &account))))
 }
 
 /// Updates a resource. For one from an external directory, only the managers, bookers, addresses,
@@ -241,11 +150,11 @@ pub(crate) async fn update_resource(
     Input(input): Input<ResourceInput>,
 ) -> Result<Json<ResourceView>, Problem> {
     let before = accounts::find_modifiable(&context, &caller, "resource", id)?;
-    let kind = input.kind(&context, &caller, managers_of(&before))?;
+    let kind = account_kind(&input, &context, &caller, managers_of(&before))?;
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
-    let terms = input.booking_changes(&context, &caller, account.id)?;
+    let terms = booking_changes(&input, &context, &caller, account.id)?;
     let account = accounts::replace_with(&context, &caller, &before, account, terms).await?;
-    Ok(Json(ResourceView::new(&context, &caller, &account)))
+    Ok(Json(resource_view(&context, &caller, &account)))
 }
 
 /// Removes a resource. One from an external directory is recreated by the next full sync.
@@ -290,7 +199,7 @@ pub(crate) async fn set_managers(
     }
     account.changed = context.env.clock.now();
     let account = accounts::replace(&context, &caller, &before, account).await?;
-    Ok(Json(ResourceView::new(&context, &caller, &account)))
+    Ok(Json(resource_view(&context, &caller, &account)))
 }
 
 fn managers_of(account: &Account) -> &[AccountId] {

@@ -9,6 +9,10 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{StreamExt, stream};
+use posthouse_api_types::{
+    MailboxTransferView, RetainedMailboxPage, RetainedMailboxView, TransferTargetInput, UserInput,
+    UserView,
+};
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{AccountId, Change, RetainedMailbox, Rights};
 use posthouse_retention::retained::{
@@ -16,15 +20,11 @@ use posthouse_retention::retained::{
     RetainedMessageSummary,
 };
 use posthouse_store::{FolderId, MailboxId};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{
-    accounts,
-    removal::{self, MailboxTransferView},
-    users::{self, UserInput, UserView},
-};
+use super::{accounts, removal, users};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -38,43 +38,6 @@ const USAGE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of mailbox sizes that are requested concurrently.
 const MAX_CONCURRENT_USAGE_REQUESTS: usize = 32;
 
-/// The retained mailbox of a removed user.
-#[derive(Serialize, ToSchema)]
-#[schema(as = KeptView)]
-pub(crate) struct RetainedMailboxView {
-    /// The ID of the removed user.
-    id: Uuid,
-    /// The address of the removed user. If `removed` is null, this is inferred from the messages,
-    /// or else it is the ID.
-    mail: String,
-    /// The name within the domain; empty if it is not known.
-    name: String,
-    /// The full name.
-    display_name: String,
-    /// The domain, if it is known.
-    domain: Option<Uuid>,
-    /// When the user was removed, in milliseconds since the Unix epoch; missing for a mailbox that was found in a store.
-    removed: Option<u64>,
-    /// The number of items; null while the store is not responding.
-    messages: Option<u64>,
-    /// The total size of the items.
-    bytes: Option<u64>,
-    /// Whether a hold prevents the mailbox from being erased or transferred.
-    held: bool,
-    /// The transfer in progress, if any.
-    successor: Option<MailboxTransferView>,
-}
-
-/// A page of retained mailboxes, most recently removed first.
-#[derive(Serialize, ToSchema)]
-#[schema(as = KeptPage)]
-pub(crate) struct RetainedMailboxPage {
-    /// The mailboxes on this page.
-    items: Vec<RetainedMailboxView>,
-    /// The total number of retained mailboxes.
-    total: usize,
-}
-
 /// The part of a list to return.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -85,14 +48,6 @@ pub(crate) struct ListParams {
     /// The number of items to skip.
     #[serde(default)]
     offset: usize,
-}
-
-/// The target of a mailbox transfer.
-#[derive(Deserialize, ToSchema)]
-#[schema(as = KeptHeir)]
-pub(crate) struct TransferTargetInput {
-    /// The user who receives the mailbox.
-    mail_to: Uuid,
 }
 
 /// Returns whether the caller can see a retained mailbox. One without a domain is visible only to
@@ -141,7 +96,7 @@ async fn view(
         messages: usage.map(|usage| usage.items),
         bytes: usage.map(|usage| usage.bytes),
         held: MailboxHolds::for_account(&context.directory, id).any(),
-        successor: MailboxTransferView::for_account(context, id),
+        successor: removal::ongoing_transfer(context, id),
     }
 }
 
@@ -230,7 +185,7 @@ pub(crate) async fn transfer_retained_mailbox(
     let text = format!("{to} gets the kept mailbox of {name} as \"{}\"", transfer.folder);
     let changes = vec![transfer.set(id), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    Ok(Json(MailboxTransferView::new(&context, transfer)))
+    Ok(Json(removal::transfer_view(&context, transfer)))
 }
 
 /// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
@@ -250,7 +205,7 @@ pub(crate) async fn reconnect_retained_mailbox(
     retained::check_no_transfer(&context.directory, id, &name)?;
     let changes = retained::reattach_changes(&context.directory, id, &name);
     let account = users::recreate(&context, &caller, input, id, changes).await?;
-    Ok((StatusCode::CREATED, Json(UserView::new(&context, &account))))
+    Ok((StatusCode::CREATED, Json(users::user_view(&context, &account))))
 }
 
 /// Lists the mail folders of a retained mailbox. The access is recorded in the audit log.

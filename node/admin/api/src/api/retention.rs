@@ -7,10 +7,10 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_directory::{Change, RetentionPolicy, RetentionScope};
 use posthouse_retention::{
     RetentionError,
-    expiry::{ExpiryPreview, ExpiryRun, ExpiryRunner, RetentionRules},
+    expiry::{ExpiryPreview, ExpiryRun, ExpiryRunner, RetentionRules, RetentionView},
 };
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{accounts, domains, removal::address_or_name};
@@ -36,18 +36,6 @@ impl From<RetentionError> for Problem {
             RetentionError::Invalid(field, _) => Self::invalid(field, text),
         }
     }
-}
-
-/// A retention policy.
-#[derive(Serialize, ToSchema)]
-#[schema(as = KeepingView)]
-pub(crate) struct RetentionView {
-    /// The values set at this level.
-    set: RetentionRules,
-    /// The inherited values, which apply where nothing is set at this level.
-    inherited: RetentionRules,
-    /// With `dry_run`, the mail that would be deleted now.
-    preview: Option<ExpiryPreview>,
 }
 
 /// Selects a dry run.

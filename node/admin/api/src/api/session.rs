@@ -8,6 +8,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_types::RightsName;
 use posthouse_auth::{AuthError, DeviceKind, Identity, PasswordChangeError, SessionClient};
 use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights};
 use posthouse_http::Peer;
@@ -15,10 +16,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{
-    accounts::RightsName,
-    login_failures::{self, FailureView},
-};
+use super::login_failures::{self, FailureView};
 use crate::{Caller, HttpContext, Input, Problem, access};
 
 /// A sign-in request.

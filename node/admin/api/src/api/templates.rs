@@ -3,106 +3,61 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{AccountId, Change, Document, DocumentSpace, name, new_id};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use posthouse_api_types::{Template, TemplateView};
+use posthouse_directory::{AccountId, Change, name, new_id};
 use uuid::Uuid;
 
-use super::accounts::RightsName;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The maximum number of address patterns, and of groups, in a template.
 const MAX_LIST_LEN: usize = 50;
 
-/// The initial settings of new users.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
-pub struct Template {
-    /// The template name.
-    pub(crate) name: String,
-    /// The description, which is copied to the users.
-    pub(crate) description: String,
-    /// Restricts the template to this domain.
-    pub(crate) domain: Option<Uuid>,
-    /// The users' administrative rights.
-    pub(crate) rights: RightsName,
-    /// The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
-    /// applies.
-    pub(crate) quota_bytes: Option<u64>,
-    /// The maximum number of items; unlimited if omitted or 0.
-    pub(crate) quota_items: Option<u64>,
-    /// Whether the users can exchange mail only within their own domain.
-    pub(crate) own_domain_only: bool,
-    /// The maximum size in bytes of a message that the users send. If omitted or 0, the global
-    /// limit applies.
-    pub(crate) max_message_bytes: Option<u64>,
-    /// Local groups that the users become members of.
-    pub(crate) groups: Vec<Uuid>,
-    /// Patterns for additional addresses, which can contain `{name}`, `{given}` and `{surname}`,
-    /// such as `{given}.{surname}`. A pattern is skipped if the user lacks one of its parts.
-    pub(crate) addresses: Vec<String>,
+fn template_view(context: &HttpContext, id: Uuid, template: Template) -> TemplateView {
+    let name = |id: &Uuid| {
+        let group = context.directory.account(AccountId(*id));
+        group.map(|group| group.name.clone()).unwrap_or_default()
+    };
+    let group_names = template.groups.iter().map(name).collect();
+    TemplateView { id, template, group_names }
 }
 
-impl Document for Template {
-    const SPACE: DocumentSpace = DocumentSpace::Template;
-    type Key = Uuid;
-}
-
-/// A template with its id.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TemplateView {
-    id: Uuid,
-    #[serde(flatten)]
-    template: Template,
-    /// The names of the groups in the same order; an empty string for a removed group.
-    group_names: Vec<String>,
-}
-
-impl TemplateView {
-    fn new(context: &HttpContext, id: Uuid, template: Template) -> Self {
-        let name = |id: &Uuid| {
-            let group = context.directory.account(AccountId(*id));
-            group.map(|group| group.name.clone()).unwrap_or_default()
-        };
-        let group_names = template.groups.iter().map(name).collect();
-        Self { id, template, group_names }
+fn validate_template(mut template: Template) -> Result<Template, Problem> {
+    template.name = validate::line("name", &template.name)?;
+    template.description = validate::line("description", &template.description)?;
+    if template.name.is_empty() {
+        return Err(Problem::invalid("name", "a template needs a name"));
     }
-}
-
-impl Template {
-    fn validate(mut self) -> Result<Self, Problem> {
-        self.name = validate::line("name", &self.name)?;
-        self.description = validate::line("description", &self.description)?;
-        if self.name.is_empty() {
-            return Err(Problem::invalid("name", "a template needs a name"));
+    if template.groups.len() > MAX_LIST_LEN || template.addresses.len() > MAX_LIST_LEN {
+        return Err(Problem::invalid("groups", format!("at most {MAX_LIST_LEN} of each")));
+    }
+    for pattern in &template.addresses {
+        if expand_pattern(pattern, "a", "b", "c").is_none() {
+            let text = format!("{pattern:?} is no pattern such as {{given}}.{{surname}}");
+            return Err(Problem::invalid("addresses", text));
         }
-        if self.groups.len() > MAX_LIST_LEN || self.addresses.len() > MAX_LIST_LEN {
-            return Err(Problem::invalid("groups", format!("at most {MAX_LIST_LEN} of each")));
-        }
-        for pattern in &self.addresses {
-            if expand_pattern(pattern, "a", "b", "c").is_none() {
-                let text = format!("{pattern:?} is no pattern such as {{given}}.{{surname}}");
-                return Err(Problem::invalid("addresses", text));
-            }
-        }
-        Ok(self)
     }
+    Ok(template)
+}
 
-    /// Loads a stored template.
-    pub(crate) fn find(context: &HttpContext, id: Uuid) -> Result<Self, Problem> {
-        context.directory.get(id)?.ok_or_else(not_found)
-    }
+/// Loads a stored template.
+pub(crate) fn find(context: &HttpContext, id: Uuid) -> Result<Template, Problem> {
+    context.directory.get(id)?.ok_or_else(not_found)
+}
 
-    /// Expands the address patterns for a user.
-    pub(crate) fn addresses_of(&self, name: &str, given: &str, surname: &str) -> Vec<String> {
-        let filled = self
-            .addresses
-            .iter()
-            .filter_map(|pattern| expand_pattern(pattern, name, given, surname));
-        let mut addresses: Vec<String> = filled.filter(|address| address != name).collect();
-        addresses.dedup();
-        addresses
-    }
+/// Expands the address patterns for a user.
+pub(crate) fn expand_addresses(
+    template: &Template,
+    name: &str,
+    given: &str,
+    surname: &str,
+) -> Vec<String> {
+    let filled = template
+        .addresses
+        .iter()
+        .filter_map(|pattern| expand_pattern(pattern, name, given, surname));
+    let mut addresses: Vec<String> = filled.filter(|address| address != name).collect();
+    addresses.dedup();
+    addresses
 }
 
 /// Expands an address pattern. Returns `None` if a part is missing or contains characters that are
@@ -147,7 +102,7 @@ pub(crate) async fn list_templates(
 ) -> Json<Vec<TemplateView>> {
     let all = context.directory.get_all::<Template>().into_iter();
     let mut found: Vec<_> =
-        all.map(|(id, template)| TemplateView::new(&context, id, template)).collect();
+        all.map(|(id, template)| template_view(&context, id, template)).collect();
     found.sort_by(|a, b| a.template.name.cmp(&b.template.name));
     Json(found)
 }
@@ -160,9 +115,9 @@ pub(crate) async fn create_template(
     caller: Caller,
     Input(input): Input<Template>,
 ) -> Result<(StatusCode, Json<TemplateView>), Problem> {
-    let (id, template) = (new_id(), input.validate()?);
+    let (id, template) = (new_id(), validate_template(input)?);
     put(&context, &caller, id, Some(&template)).await?;
-    Ok((StatusCode::CREATED, Json(TemplateView::new(&context, id, template))))
+    Ok((StatusCode::CREATED, Json(template_view(&context, id, template))))
 }
 
 /// Updates a template. Users that were created from it are not changed.
@@ -175,9 +130,9 @@ pub(crate) async fn update_template(
     Input(input): Input<Template>,
 ) -> Result<Json<TemplateView>, Problem> {
     check_exists(&context, id)?;
-    let template = input.validate()?;
+    let template = validate_template(input)?;
     put(&context, &caller, id, Some(&template)).await?;
-    Ok(Json(TemplateView::new(&context, id, template)))
+    Ok(Json(template_view(&context, id, template)))
 }
 
 /// Removes a template.

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{PersonView, RightsName, UserView};
 use posthouse_directory::{Account, AccountKind, Change, ChangeError, ChangeRefusedError, User};
 use serde::Deserialize;
 use serde_json::Value;
@@ -10,10 +11,9 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    accounts::{self, PersonView, RightsName},
-    groups,
+    accounts, groups,
     user_state::{self, external_password_error},
-    users::{self, UserView},
+    users,
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
@@ -68,8 +68,8 @@ impl UserChange {
 
     fn apply_to(&self, context: &HttpContext, user: &mut User) -> Result<(), Problem> {
         if !self.person.is_empty() {
-            let person = PersonView::from_person(&user.person).with_fields(&self.person)?;
-            user.person = person.to_person()?;
+            let person = with_fields(&PersonView::from(&user.person), &self.person)?;
+            user.person = accounts::validate_person(&person)?;
         }
         if let Some(bytes) = self.quota_bytes {
             user.quota_bytes = accounts::quota_bytes(context, bytes);
@@ -108,19 +108,20 @@ impl UserChange {
     }
 }
 
-impl PersonView {
-    /// Returns a copy with the given fields replaced.
-    fn with_fields(&self, fields: &BTreeMap<String, String>) -> Result<Self, Problem> {
-        let bad = |text: String| Problem::invalid("person", text);
-        let mut person = serde_json::to_value(self).map_err(|error| bad(error.to_string()))?;
-        for (name, text) in fields {
-            match person.get_mut(name) {
-                Some(field) => *field = Value::String(text.clone()),
-                None => return Err(bad(format!("a person has no field {name}"))),
-            }
+/// Returns a copy with the given fields replaced.
+fn with_fields(
+    person: &PersonView,
+    fields: &BTreeMap<String, String>,
+) -> Result<PersonView, Problem> {
+    let bad = |text: String| Problem::invalid("person", text);
+    let mut person = serde_json::to_value(person).map_err(|error| bad(error.to_string()))?;
+    for (name, text) in fields {
+        match person.get_mut(name) {
+            Some(field) => *field = Value::String(text.clone()),
+            None => return Err(bad(format!("a person has no field {name}"))),
         }
-        serde_json::from_value(person).map_err(|error| bad(error.to_string()))
     }
+    serde_json::from_value(person).map_err(|error| bad(error.to_string()))
 }
 
 /// Updates some fields of a user atomically. Omitted fields are left unchanged.
@@ -152,5 +153,5 @@ pub(crate) async fn change_user(
         // If the mailbox is unreachable, the node applies the quota later.
         let _ = users::create_mailbox(&context, &account).await;
     }
-    Ok(Json(UserView::new(&context, &account)))
+    Ok(Json(users::user_view(&context, &account)))
 }

@@ -3,43 +3,13 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::StatusCode};
+use posthouse_api_types::{MustChange, NewPassword, NewState};
 use posthouse_directory::{Account, AccountOrigin, AccountState, Change};
 use posthouse_filter::rules::sending_lock;
-use serde::Deserialize;
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::accounts;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
-
-/// A new password.
-// This type holds a secret, so it must not implement `Debug`.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct NewPassword {
-    /// The password.
-    #[schema(format = Password)]
-    password: String,
-    /// Whether the user must change the password at the next sign-in.
-    #[serde(default)]
-    must_change: bool,
-}
-
-/// Whether a password change is required at the next sign-in.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct MustChange {
-    /// Whether the user must change the password.
-    must_change: bool,
-}
-
-/// The new state of an account.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct NewState {
-    /// Whether the account is enabled.
-    enabled: bool,
-    /// The reason for disabling the account. The default is `disabled by an administrator`.
-    #[serde(default)]
-    because: String,
-}
 
 pub(crate) fn external_password_error() -> Problem {
     Problem::new(

@@ -6,147 +6,25 @@ use std::{
 };
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_auth::Service;
+use posthouse_api_types::{MailboxPurpose, PersonView, UserInput, UserPage, UserView};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
     Account, AccountFilter, AccountId, AccountKind, AccountOrigin, Change, DomainId, MailLimits,
     Rights, StoreId, User,
 };
 use posthouse_store::{MailboxId, Quota, Request, Response};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{
-    accounts::{self, AccountInput, AccountView, Page, PersonView, RightsName},
-    removal::{self, MailboxTransferView},
-    templates::Template,
+    accounts::{self, Page},
+    removal, templates,
 };
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
 };
-
-/// The purpose of a user's mailbox.
-#[derive(Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum MailboxPurpose {
-    /// A personal mailbox.
-    Person,
-    /// A shared mailbox, which its members open.
-    Shared,
-    /// The mailbox that holds a domain's public folders.
-    Public,
-}
-
-/// A user.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct UserView {
-    #[serde(flatten)]
-    account: AccountView,
-    /// The purpose of the mailbox.
-    purpose: MailboxPurpose,
-    /// Personal details.
-    person: PersonView,
-    /// Kerberos principals.
-    principals: Vec<String>,
-    /// Additional login names.
-    login_names: Vec<String>,
-    /// Whether the user has a locally stored password.
-    has_password: bool,
-    /// Whether the user must change the password at the next sign-in.
-    must_change_password: bool,
-    /// When the password was set, in milliseconds since the Unix epoch, if that is known.
-    password_changed: Option<u64>,
-    /// When the account expires, in milliseconds since the Unix epoch.
-    expires: Option<u64>,
-    /// The last sign-in to any service, in milliseconds since the Unix epoch. It can lag by up to
-    /// an hour, and is null if none is known.
-    #[serde(rename = "last_sign_on")]
-    last_login: Option<u64>,
-    /// The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
-    last_service: Option<&'static str>,
-    /// The rights assigned directly to the user.
-    rights: RightsName,
-    /// The rights including those from groups.
-    effective_rights: RightsName,
-    /// The storage quota in bytes; 0 means unlimited. If null, the setting `mailbox.quota_bytes`
-    /// applies.
-    quota_bytes: Option<u64>,
-    /// The maximum number of items; null means unlimited.
-    quota_items: Option<u64>,
-    /// Whether the user can exchange mail only within the user's own domain.
-    own_domain_only: bool,
-    /// Whether that restriction applies, either directly or through a group.
-    effective_own_domain_only: bool,
-    /// The maximum size in bytes of a message that the user sends. If null, the global limit
-    /// applies.
-    max_message_bytes: Option<u64>,
-    /// The store that holds the mailbox, if any.
-    store: Option<u64>,
-    /// The bytes in use. Present only when a single user is requested.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    used_bytes: Option<u64>,
-    /// The number of items. Present only when a single user is requested.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    used_items: Option<u64>,
-    /// Whether the user has a photo. Present only when a single user is requested.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    has_photo: Option<bool>,
-    /// Whether the user can be removed. A user who still exists in an external directory can only
-    /// be disabled.
-    removable: bool,
-    /// The mailbox transfer, while the user is being removed.
-    successor: Option<MailboxTransferView>,
-}
-
-/// A page of users.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct UserPage {
-    /// The users on this page.
-    items: Vec<UserView>,
-    /// The total number of users.
-    total: usize,
-}
-
-/// A user to create or update.
-// This type holds a secret, so it must not implement `Debug`.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct UserInput {
-    #[serde(flatten)]
-    account: AccountInput,
-    /// Personal details.
-    #[serde(default)]
-    person: PersonView,
-    /// The initial password; only on creation. Without one, the user cannot sign in with a
-    /// password.
-    #[serde(default)]
-    #[schema(format = Password)]
-    password: Option<String>,
-    /// Whether the user must change the password at the first sign-in; only on creation.
-    #[serde(default)]
-    must_change_password: bool,
-    /// The rights assigned directly to the user.
-    #[serde(default)]
-    rights: RightsName,
-    /// The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
-    /// applies.
-    #[serde(default)]
-    quota_bytes: Option<u64>,
-    /// The maximum number of items; unlimited if omitted or 0.
-    #[serde(default)]
-    quota_items: Option<u64>,
-    /// Whether the user can exchange mail only within the user's own domain.
-    #[serde(default)]
-    own_domain_only: bool,
-    /// The maximum size in bytes of a message that the user sends. If omitted or 0, the global
-    /// limit applies.
-    #[serde(default)]
-    max_message_bytes: Option<u64>,
-    /// The template that supplies omitted values; only on creation.
-    #[serde(default)]
-    template: Option<Uuid>,
-}
 
 /// Selects inactive users.
 #[derive(Deserialize, IntoParams)]
@@ -156,69 +34,64 @@ pub(crate) struct IdleParams {
     idle_days: Option<u32>,
 }
 
-impl UserView {
-    pub(super) fn new(context: &HttpContext, account: &Account) -> Self {
-        let none = User::default();
-        let user = account.user().unwrap_or(&none);
-        let password = context.auth.password_state(account);
-        let last = context.auth.last_login(account.id);
-        let limits =
-            context.directory.own_mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
-        let effective =
-            context.directory.mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
-        Self {
-            account: AccountView::new(context, account),
-            purpose: match account {
-                one if one.is_shared_mailbox() => MailboxPurpose::Shared,
-                one if one.is_public() => MailboxPurpose::Public,
-                _ => MailboxPurpose::Person,
-            },
-            person: PersonView::from_person(&user.person),
-            principals: user.principals.clone(),
-            login_names: user.login_names.clone(),
-            has_password: user.password.is_some(),
-            must_change_password: password.must_change,
-            password_changed: password.set_at.map(|at| at.0),
-            expires: user.expires.map(|time| time.0),
-            last_login: last.map(|last| last.at.0),
-            last_service: last.and_then(|last| last.service).map(Service::keyword),
-            rights: user.rights.into(),
-            effective_rights: context.directory.rights(account.id).into(),
-            quota_bytes: user
-                .quota_bytes
-                .map(|bytes| if bytes < User::UNLIMITED { bytes } else { 0 }),
-            quota_items: user.quota_items.filter(|items| *items > 0),
-            own_domain_only: limits.own_domain_only,
-            effective_own_domain_only: effective.own_domain_only,
-            max_message_bytes: limits.message_bytes,
-            store: user.store.map(|store| store.0),
-            used_bytes: None,
-            used_items: None,
-            has_photo: None,
-            removable: !removal::exists_in_source(context, account),
-            successor: MailboxTransferView::for_account(context, account.id),
-        }
-    }
-
-    async fn with_usage(context: &HttpContext, account: &Account) -> Self {
-        let mut view = Self::new(context, account);
-        let request = Request::Quota { mailbox: MailboxId(account.id.0) };
-        if let Ok(Response::Quota { usage, .. }) = context.stores.request(request).await {
-            view.used_bytes = Some(usage.bytes);
-            view.used_items = Some(usage.items);
-        }
-        view.has_photo =
-            context.directory.photo(account.id).await.ok().map(|photo| photo.is_some());
-        view
+pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
+    let none = User::default();
+    let user = account.user().unwrap_or(&none);
+    let password = context.auth.password_state(account);
+    let last = context.auth.last_login(account.id);
+    let limits =
+        context.directory.own_mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
+    let effective =
+        context.directory.mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
+    UserView {
+        account: accounts::account_view(context, account),
+        purpose: match account {
+            one if one.is_shared_mailbox() => MailboxPurpose::Shared,
+            one if one.is_public() => MailboxPurpose::Public,
+            _ => MailboxPurpose::Person,
+        },
+        person: PersonView::from(&user.person),
+        principals: user.principals.clone(),
+        login_names: user.login_names.clone(),
+        has_password: user.password.is_some(),
+        must_change_password: password.must_change,
+        password_changed: password.set_at.map(|at| at.0),
+        expires: user.expires.map(|time| time.0),
+        last_login: last.map(|last| last.at.0),
+        last_service: last
+            .and_then(|last| last.service)
+            .map(|service| service.keyword().to_owned()),
+        rights: user.rights.into(),
+        effective_rights: context.directory.rights(account.id).into(),
+        quota_bytes: user.quota_bytes.map(|bytes| if bytes < User::UNLIMITED { bytes } else { 0 }),
+        quota_items: user.quota_items.filter(|items| *items > 0),
+        own_domain_only: limits.own_domain_only,
+        effective_own_domain_only: effective.own_domain_only,
+        max_message_bytes: limits.message_bytes,
+        store: user.store.map(|store| store.0),
+        used_bytes: None,
+        used_items: None,
+        has_photo: None,
+        removable: !removal::exists_in_source(context, account),
+        successor: removal::ongoing_transfer(context, account.id),
     }
 }
 
-impl UserInput {
-    fn mail_limits(&self) -> MailLimits {
-        MailLimits {
-            own_domain_only: self.own_domain_only,
-            message_bytes: self.max_message_bytes.filter(|bytes| *bytes > 0),
-        }
+async fn user_view_with_usage(context: &HttpContext, account: &Account) -> UserView {
+    let mut view = user_view(context, account);
+    let request = Request::Quota { mailbox: MailboxId(account.id.0) };
+    if let Ok(Response::Quota { usage, .. }) = context.stores.request(request).await {
+        view.used_bytes = Some(usage.bytes);
+        view.used_items = Some(usage.items);
+    }
+    view.has_photo = context.directory.photo(account.id).await.ok().map(|photo| photo.is_some());
+    view
+}
+
+fn mail_limits(input: &UserInput) -> MailLimits {
+    MailLimits {
+        own_domain_only: input.own_domain_only,
+        message_bytes: input.max_message_bytes.filter(|bytes| *bytes > 0),
     }
 }
 
@@ -238,7 +111,7 @@ pub(crate) async fn list_users(
     });
     let filter = filter.unwrap_or_default();
     let (found, total) = accounts::list_filtered(&context, &caller, "user", &page, filter);
-    let items = found.iter().map(|account| UserView::new(&context, account)).collect();
+    let items = found.iter().map(|account| user_view(&context, account)).collect();
     Json(UserPage { items, total })
 }
 
@@ -251,7 +124,7 @@ pub(crate) async fn get_user(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<UserView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    Ok(Json(UserView::with_usage(&context, &account).await))
+    Ok(Json(user_view_with_usage(&context, &account).await))
 }
 
 /// Creates a local user with a mailbox.
@@ -263,7 +136,7 @@ pub(crate) async fn create_user(
     Input(input): Input<UserInput>,
 ) -> Result<(StatusCode, Json<UserView>), Problem> {
     let account = create(&context, &caller, input, &[]).await?;
-    Ok((StatusCode::CREATED, Json(UserView::new(&context, &account))))
+    Ok((StatusCode::CREATED, Json(user_view(&context, &account))))
 }
 
 /// Returns the domain in which an account is created.
@@ -312,7 +185,7 @@ fn apply_template(
     input: &mut UserInput,
 ) -> Result<Vec<Uuid>, Problem> {
     let Some(id) = input.template else { return Ok(Vec::new()) };
-    let template = Template::find(context, id)?;
+    let template = templates::find(context, id)?;
     if template.domain.is_some_and(|only| only != domain.0) {
         return Err(Problem::invalid("template", "this template is for another domain"));
     }
@@ -326,9 +199,11 @@ fn apply_template(
     if input.account.description.is_empty() {
         input.account.description.clone_from(&template.description);
     }
-    let person = input.person.to_person()?;
+    let person = accounts::validate_person(&input.person)?;
     let name = input.account.name.to_lowercase();
-    for address in template.addresses_of(&name, &person.given_name, &person.surname) {
+    for address in
+        templates::expand_addresses(&template, &name, &person.given_name, &person.surname)
+    {
         if !input.account.addresses.contains(&address) {
             input.account.addresses.push(address);
         }
@@ -419,7 +294,7 @@ pub(super) async fn plan(
         }
     }
     let user = User {
-        person: input.person.to_person()?,
+        person: accounts::validate_person(&input.person)?,
         rights: input.rights.into(),
         quota_bytes: match input.quota_bytes {
             Some(bytes) => accounts::quota_bytes(context, bytes),
@@ -431,7 +306,7 @@ pub(super) async fn plan(
     };
     let account = accounts::build(context, caller, None, &input.account, AccountKind::User(user))?;
     let addresses = context.directory.validate_new_account(&account)?;
-    let limits = input.mail_limits();
+    let limits = mail_limits(&input);
     let UserInput { password, must_change_password, .. } = input;
     Ok((PlannedUser { account, join, limits, password, must_change_password }, addresses))
 }
@@ -518,7 +393,7 @@ pub(crate) async fn update_user(
     let before = accounts::find_modifiable(&context, &caller, "user", id)?;
     let known = before.user().cloned().unwrap_or_default();
     let user = User {
-        person: input.person.to_person()?,
+        person: accounts::validate_person(&input.person)?,
         rights: input.rights.into(),
         quota_bytes: input.quota_bytes.and_then(|bytes| accounts::quota_bytes(&context, bytes)),
         quota_items: input.quota_items.filter(|items| *items > 0),
@@ -526,10 +401,10 @@ pub(crate) async fn update_user(
     };
     let account =
         accounts::build(&context, &caller, Some(&before), &input.account, AccountKind::User(user))?;
-    let limits = accounts::mail_limit_changes(&context, &account, input.mail_limits());
+    let limits = accounts::mail_limit_changes(&context, &account, mail_limits(&input));
     let account = accounts::replace_with(&context, &caller, &before, account, limits).await?;
     create_mailbox(&context, &account).await?;
-    Ok(Json(UserView::new(&context, &account)))
+    Ok(Json(user_view(&context, &account)))
 }
 
 fn default_quota(context: &HttpContext) -> Option<u64> {

@@ -7,7 +7,7 @@ use posthouse_migration::entries::{
 };
 use posthouse_store::{FolderUse, ObjectFolder, ObjectKind};
 
-use super::CalendarKind;
+use super::naming::{kind_label, kind_of};
 use crate::Problem;
 
 /// The maximum number of events, tasks, notes or contacts in one file.
@@ -78,6 +78,6 @@ fn check_kind(folder: &ObjectFolder, entry: ParsedObject) -> ObjectResult {
         ObjectKind::Note => ("notes", "a notebook"),
         _ => ("events", "a calendar"),
     };
-    let word = CalendarKind::from_purpose(folder.purpose).label();
+    let word = kind_label(kind_of(folder.purpose));
     Err((entry.label, format!("this {word} keeps no {what}: import the file into {fitting}")))
 }

@@ -12,8 +12,10 @@ use posthouse_migration::entries::ZONES;
 use posthouse_store::{FolderUse, ObjectSelector};
 use uuid::Uuid;
 
-use super::{display_name, mailbox_access::MailboxAccess};
-use crate::{Caller, HttpContext, Problem, problem::PathParams};
+use super::naming::display_name;
+use crate::{
+    Caller, HttpContext, Problem, api::sharing::mailbox_access::MailboxAccess, problem::PathParams,
+};
 
 /// The maximum total size of the exported objects. Ten years of a busy calendar take 11 MB.
 const MAX_EXPORT_BYTES: u64 = 200 << 20;

@@ -5,6 +5,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use posthouse_api_types::{CalendarImport, NotImported};
 use posthouse_directory::new_id;
 use posthouse_groupware::{Revision, ics_file};
 use posthouse_migration::entries::{ParsedObject, RejectedObject, revision};
@@ -12,13 +13,13 @@ use posthouse_store::{
     BodyHash, FolderId, FolderUse, MailboxId, ObjectFolder, ObjectSelector, Precondition, Refusal,
     Request, Response, Stores,
 };
-use serde::Serialize;
 use tokio::{sync::Semaphore, time::Instant};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{display_name, entries::parse_entries, mailbox_access::MailboxAccess};
-use crate::{Caller, HttpContext, Problem, problem::PathParams};
+use super::{entries::parse_entries, naming::display_name};
+use crate::{
+    Caller, HttpContext, Problem, api::sharing::mailbox_access::MailboxAccess, problem::PathParams,
+};
 
 pub(crate) const MAX_IMPORT_BYTES: usize = 50 << 20;
 const _: () =
@@ -33,38 +34,10 @@ static PARSE_PERMITS: Semaphore = Semaphore::const_new(1);
 /// minutes, and the upload takes part of that.
 const IMPORT_TIME_BUDGET: Duration = Duration::from_secs(60);
 
-/// An entry that was not imported.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct NotImported {
-    /// The subject or the contact's name; may be empty.
-    what: String,
-    /// The reason why the entry was rejected.
-    why: String,
-}
-
-/// The result of an import.
-#[derive(Default, Serialize, ToSchema)]
-pub(crate) struct CalendarImport {
-    /// The number of events, tasks, notes or contacts that were added.
-    new: usize,
-    /// The number of existing entries that were replaced by a newer version.
-    changed: usize,
-    /// The number of existing entries that were left unchanged.
-    same: usize,
-    /// The number of entries that were rejected.
-    refused: usize,
-    /// The reasons for the first 20 rejections.
-    reasons: Vec<NotImported>,
-    /// The number of entries that remained when time ran out. Import the file again to continue.
-    left: usize,
-}
-
-impl CalendarImport {
-    fn refuse(&mut self, (what, why): RejectedObject) {
-        self.refused += 1;
-        if self.reasons.len() < MAX_REASONS {
-            self.reasons.push(NotImported { what, why });
-        }
+fn record_rejection(report: &mut CalendarImport, (what, why): RejectedObject) {
+    report.refused += 1;
+    if report.reasons.len() < MAX_REASONS {
+        report.reasons.push(NotImported { what, why });
     }
 }
 
@@ -192,7 +165,7 @@ async fn import(
     drop(permit);
     let (entries, rejected) = read.map_err(|error| Problem::internal(&error.to_string()))??;
     let mut report = CalendarImport::default();
-    rejected.into_iter().for_each(|reason| report.refuse(reason));
+    rejected.into_iter().for_each(|reason| record_rejection(&mut report, reason));
     let steps = plan(context, home, &folder, (entries, &mut report)).await?;
     let target = ImportTarget {
         stores: context.stores.clone(),
@@ -208,7 +181,7 @@ async fn import(
         match one {
             EntryOutcome::New => report.new += 1,
             EntryOutcome::Changed => report.changed += 1,
-            EntryOutcome::Refused(reason) => report.refuse(reason),
+            EntryOutcome::Refused(reason) => record_rejection(&mut report, reason),
             EntryOutcome::Deferred => report.left += 1,
         }
     }

@@ -3,56 +3,38 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{PublicationInput, PublicationView};
 use posthouse_directory::Publication;
 use posthouse_store::FolderUse;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{display_name, mailbox_access::MailboxAccess};
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+use super::naming::display_name;
+use crate::{
+    Caller, HttpContext, Input, Problem, api::sharing::mailbox_access::MailboxAccess,
+    problem::PathParams,
+};
 
-/// The publication settings of a calendar.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct PublicationView {
-    /// The URL, which gives read access to anyone who knows it. It is omitted when an administrator
-    /// lists calendars.
-    address: Option<String>,
-    /// Whether only free/busy information is published.
-    busy_only: bool,
+fn publication_view(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    folder: u64,
+    publication: &Publication,
+) -> PublicationView {
+    let path = publication.path(home.owner.id, folder);
+    let address = Some(format!("https://{}{path}", context.host));
+    PublicationView { address, busy_only: publication.busy_only }
 }
 
-/// The publication settings to apply to a calendar.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PublicationInput {
-    /// Whether only free/busy information is published.
-    busy_only: bool,
-}
-
-impl PublicationView {
-    fn new(
-        context: &HttpContext,
-        home: &MailboxAccess,
-        folder: u64,
-        publication: &Publication,
-    ) -> Self {
-        let path = publication.path(home.owner.id, folder);
-        let address = Some(format!("https://{}{path}", context.host));
-        Self { address, busy_only: publication.busy_only }
-    }
-
-    /// Builds the view for a listing. The URL is hidden from administrators, who could otherwise
-    /// read the calendar without an audit entry.
-    pub(super) fn for_listing(
-        context: &HttpContext,
-        home: &MailboxAccess,
-        folder: u64,
-    ) -> Option<Self> {
-        let publication = context.directory.publication(home.owner.id, folder)?;
-        let view = Self::new(context, home, folder, &publication);
-        Some(Self { address: view.address.filter(|_| home.administrator.is_none()), ..view })
-    }
+/// Builds the view for a listing. The URL is hidden from administrators, who could otherwise
+/// read the calendar without an audit entry.
+pub(super) fn listing_view(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    folder: u64,
+) -> Option<PublicationView> {
+    let publication = context.directory.publication(home.owner.id, folder)?;
+    let view = publication_view(context, home, folder, &publication);
+    Some(PublicationView { address: view.address.filter(|_| home.administrator.is_none()), ..view })
 }
 
 async fn publish(
@@ -72,7 +54,7 @@ async fn publish(
     let publication = Publication { secret, busy_only };
     let change = Publication::set(home.owner.id, id, Some(&publication));
     home.apply(context, vec![change], format!("published {}", display_name(&folder))).await?;
-    Ok(Json(PublicationView::new(context, home, id, &publication)))
+    Ok(Json(publication_view(context, home, id, &publication)))
 }
 
 async fn withdraw(

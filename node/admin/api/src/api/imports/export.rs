@@ -3,9 +3,10 @@
 use std::{collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_types::UserTable;
 use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DomainId, Person};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{
@@ -22,16 +23,6 @@ pub(crate) struct UserExportParams {
     domain: Option<Uuid>,
     /// Exports only the members of this group, including nested members.
     group: Option<Uuid>,
-}
-
-/// Users as a table.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct UserTable {
-    /// CSV with a header line, for `POST /users/import` and spreadsheet applications. It contains
-    /// no passwords.
-    table: String,
-    /// The number of users in the table.
-    users: usize,
 }
 
 /// Exports the users that are visible to the caller as a table.

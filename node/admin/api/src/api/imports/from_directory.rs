@@ -4,9 +4,8 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::DirectoryTable;
 use posthouse_sources::{ImportCandidate, read_importable_users};
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::{
     csv,
@@ -21,19 +20,6 @@ use crate::{
 const MAX_CHUNK_BYTES: usize = 512 * 1024;
 /// The maximum number of rows in one table.
 const MAX_CHUNK_ROWS: usize = 5_000;
-/// The users of a directory.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct DirectoryTable {
-    /// CSV tables, each with a header line, for `POST /users/import`.
-    tables: Vec<String>,
-    /// The number of users in the tables.
-    users: usize,
-    /// The number of users who are disabled in the directory and were omitted.
-    disabled: usize,
-    /// Warnings, one sentence each.
-    notes: Vec<String>,
-}
-
 /// Reads the users of an external directory once and returns them as tables to import. Imported
 /// users are local and do not follow later changes in the directory. This operation changes
 /// nothing.

@@ -3,16 +3,14 @@
 
 use std::collections::{HashMap, HashSet};
 
+use posthouse_api_types::{AccountInput, RowKind, RowState};
 use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, DomainId, GroupInfo, name};
 use posthouse_import::accounts::ImportedList;
 
-use super::{RowKind, RowState, table::ImportTable};
+use super::table::ImportTable;
 use crate::{
     Caller, HttpContext, Problem,
-    api::{
-        accounts::{self, AccountInput},
-        aliases,
-    },
+    api::{accounts, aliases},
 };
 
 /// The maximum nesting depth up to which groups are ordered.

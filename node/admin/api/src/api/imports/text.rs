@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State};
+use posthouse_api_types::{TableReading, TableText};
 use posthouse_import::charset;
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use crate::{Caller, HttpContext, Problem, api::users, problem::Params};
@@ -19,27 +20,6 @@ pub(crate) struct DecodeParams {
     charset: Option<String>,
     /// The users' domain, which is a hint at their language. The default is the primary domain.
     domain: Option<Uuid>,
-}
-
-/// A sample of a table decoded with one charset.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TableReading {
-    /// The charset.
-    charset: String,
-    /// Some words whose decoding depends on the charset.
-    sample: String,
-}
-
-/// The text of a table.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TableText {
-    /// The decoded text, for `POST /users/import`.
-    text: String,
-    /// The charset that was used.
-    charset: String,
-    /// If several charsets are equally likely, a sample for each, so that the administrator can
-    /// choose.
-    doubt: Vec<TableReading>,
 }
 
 /// Decodes a file from UTF-8, UTF-16 or a Windows, macOS or DOS code page. This operation changes

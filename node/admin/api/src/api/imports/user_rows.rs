@@ -3,16 +3,14 @@
 
 use std::collections::{HashMap, HashSet};
 
+use posthouse_api_types::{ImportInput, RowState, UserInput};
 use posthouse_directory::{DomainId, name};
 use serde_json::json;
 
-use super::{
-    ImportInput, RowState,
-    table::{ImportTable, UserRow},
-};
+use super::table::{ImportTable, UserRow};
 use crate::{
     Caller, HttpContext, Problem,
-    api::users::{self, GroupCache, UserInput},
+    api::users::{self, GroupCache},
 };
 
 /// Processes the user rows of a table in order.

@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use futures_util::{StreamExt, stream};
+use posthouse_api_types::{
+    ItemSelectionInput, MailboxAuditList, RecoverableFolderList, RecoverableItemList,
+    RecoverableItemView, RecoveryResultView,
+};
 use posthouse_auth::Service;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, AccountKind, Change};
@@ -18,8 +22,8 @@ use posthouse_store::{
 use uuid::Uuid;
 
 use super::types::{
-    ItemSelectionInput, MailboxAuditList, MailboxAuditParams, RecoverableFolderList,
-    RecoverableItemList, RecoverableItemQuery, RecoverableItemView, RecoveryResultView,
+    MailboxAuditParams, RecoverableItemQuery, audit_entry_view, folder_view, original_folder_view,
+    result_view,
 };
 use crate::{
     Caller, HttpContext, Problem,
@@ -146,7 +150,7 @@ impl<'a> RecoverableItems<'a> {
         let title = self.title(&item).await;
         RecoverableItemView {
             id: item.id.to_string(),
-            folder: item.from.into(),
+            folder: original_folder_view(item.from),
             subject: title.unwrap_or(item.summary.subject),
             sender: item.summary.sender,
             message_id: item.summary.message_id,
@@ -180,7 +184,7 @@ impl<'a> RecoverableItems<'a> {
     pub(super) async fn folders(&self) -> Result<RecoverableFolderList, Problem> {
         let folders = self.context.stores.recoverable_folders(self.mailbox).await?;
         Ok(RecoverableFolderList {
-            items: folders.into_iter().map(Into::into).collect(),
+            items: folders.into_iter().map(folder_view).collect(),
             days: self.retention_days(),
         })
     }
@@ -195,7 +199,7 @@ impl<'a> RecoverableItems<'a> {
         let request = AuditLogQuery { text, since, after, limit };
         let page = self.context.stores.audit_log(self.mailbox, request).await?;
         Ok(MailboxAuditList {
-            items: page.records.into_iter().map(Into::into).collect(),
+            items: page.records.into_iter().map(audit_entry_view).collect(),
             next: page.next,
         })
     }
@@ -219,7 +223,7 @@ impl<'a> RecoverableItems<'a> {
             return Err(Problem::new(StatusCode::CONFLICT, "mailbox_full", text)
                 .remedy("Make room or have the quota raised, then ask again."));
         }
-        Ok(result.into())
+        Ok(result_view(result))
     }
 
     pub(super) async fn erase(
@@ -243,7 +247,7 @@ impl<'a> RecoverableItems<'a> {
             return Err(Problem::new(StatusCode::CONFLICT, "held", text)
                 .remedy("Have the hold lifted first."));
         }
-        Ok(result.into())
+        Ok(result_view(result))
     }
 }
 

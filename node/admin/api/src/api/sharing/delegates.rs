@@ -3,25 +3,18 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{ColleagueView, DelegateInput};
 use posthouse_directory::{AccountId, Delegate};
-use serde::Deserialize;
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{ColleagueView, mailbox_access::MailboxAccess};
+use super::{
+    mailbox_access::MailboxAccess,
+    shares::{colleague_view, colleague_views},
+};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
-/// A delegate to add.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = DeputyInput)]
-pub(crate) struct DelegateInput {
-    /// Address, name or id of a user or a group.
-    who: String,
-}
-
 pub(super) fn delegates(context: &HttpContext, owner: AccountId) -> Vec<ColleagueView> {
-    ColleagueView::from_ids(context, context.directory.delegates_of(owner))
+    colleague_views(context, context.directory.delegates_of(owner))
 }
 
 /// Resolves an address, name or id to a user or group.
@@ -48,7 +41,7 @@ async fn add_delegate(
         let text = format!("there are {} already, which is the most", Delegate::MAX);
         return Err(Problem::invalid("who", text).remedy("Name a group of them."));
     }
-    let note = format!("{} acts in its name", ColleagueView::new(context, delegate).name);
+    let note = format!("{} acts in its name", colleague_view(context, delegate).name);
     home.apply(context, vec![Delegate { owner, delegate }.set(true)], note).await?;
     Ok(Json(delegates(context, owner)))
 }
@@ -62,7 +55,7 @@ async fn remove_delegate(
     if !context.directory.delegates_of(owner).contains(&delegate) {
         return Err(Problem::not_found("deputy or member"));
     }
-    let note = format!("{} no longer acts in its name", ColleagueView::new(context, delegate).name);
+    let note = format!("{} no longer acts in its name", colleague_view(context, delegate).name);
     home.apply(context, vec![Delegate { owner, delegate }.set(false)], note).await?;
     Ok(StatusCode::NO_CONTENT)
 }

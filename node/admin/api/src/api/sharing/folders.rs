@@ -4,60 +4,21 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{MailFolderList, MailFolderName, MailFolderView};
 use posthouse_directory::Share;
 use posthouse_store::{Folder, FolderUse, PUBLIC_FOLDERS, Refusal, Request, Response};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{
-    ColleagueView, ShareView, delegates::delegates, mailbox_access::MailboxAccess, shares,
-};
+use super::{delegates::delegates, mailbox_access::MailboxAccess, shares};
 use crate::{Caller, HttpContext, Input, Problem, api::accounts, problem::PathParams, validate};
 
-/// A mail folder.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct MailFolderView {
-    /// The folder ID.
-    id: String,
-    /// The folder name, with `/` as the hierarchy separator.
-    name: String,
-    /// Number of messages in it.
-    messages: u32,
-    /// The users and groups with whom the folder is shared.
-    shares: Vec<ShareView>,
-}
-
-/// The mail folders of a mailbox, and the rights that apply to the whole mailbox.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct MailFolderList {
-    /// The folders, sorted by name.
-    items: Vec<MailFolderView>,
-    /// The shares that cover all folders of every kind, which use the folder ID 0.
-    all: Vec<ShareView>,
-    /// The owner's delegates, or the members of a shared mailbox.
-    #[serde(rename = "deputies")]
-    delegates: Vec<ColleagueView>,
-}
-
-/// The name of a public mail folder.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct MailFolderName {
-    /// The name, with `/` as the hierarchy separator.
-    name: String,
-}
-
-impl MailFolderName {
-    fn stored_name(&self) -> Result<String, Problem> {
-        let name = validate::line("name", &self.name)?;
-        let levels: Vec<&str> =
-            name.split('/').map(str::trim).filter(|one| !one.is_empty()).collect();
-        if levels.is_empty() {
-            return Err(Problem::invalid("name", "what is it called?"));
-        }
-        Ok(format!("{PUBLIC_FOLDERS}/{}", levels.join("/")))
+fn stored_name(input: &MailFolderName) -> Result<String, Problem> {
+    let name = validate::line("name", &input.name)?;
+    let levels: Vec<&str> = name.split('/').map(str::trim).filter(|one| !one.is_empty()).collect();
+    if levels.is_empty() {
+        return Err(Problem::invalid("name", "what is it called?"));
     }
+    Ok(format!("{PUBLIC_FOLDERS}/{}", levels.join("/")))
 }
 
 fn view(context: &HttpContext, home: &MailboxAccess, folder: &Folder) -> MailFolderView {
@@ -150,7 +111,7 @@ pub(crate) async fn make_public_folder(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<MailFolderName>,
 ) -> Result<(StatusCode, Json<MailFolderList>), Problem> {
-    let (home, name) = (open_public_folders(&context, &caller, id)?, input.stored_name()?);
+    let (home, name) = (open_public_folders(&context, &caller, id)?, stored_name(&input)?);
     let note = format!("made the folder {name}");
     let request = Request::CreateFolder { mailbox: home.mailbox(), name, purpose: FolderUse::None };
     create_or_rename(&context, &home, request, note).await?;
@@ -167,7 +128,7 @@ pub(crate) async fn rename_public_folder(
     PathParams((id, folder)): PathParams<(Uuid, u64)>,
     Input(input): Input<MailFolderName>,
 ) -> Result<Json<MailFolderList>, Problem> {
-    let (home, to) = (open_public_folders(&context, &caller, id)?, input.stored_name()?);
+    let (home, to) = (open_public_folders(&context, &caller, id)?, stored_name(&input)?);
     let from = home.mail_folder(&context, folder).await?.name;
     if from != to {
         let note = format!("renamed the folder {from} to {to}");

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use crate::{
     Caller, HttpContext, Problem,
-    api::{accounts, calendars},
+    api::{accounts, calendars::naming},
     validate,
 };
 
@@ -136,9 +136,7 @@ impl MailboxAccess {
             return Ok(("all folders".to_owned(), true));
         }
         match self.folders(context).await?.iter().find(|folder| folder.id.0 == id) {
-            Some(folder) => {
-                Ok((calendars::describe(folder), folder.purpose == FolderUse::Calendar))
-            }
+            Some(folder) => Ok((naming::describe(folder), folder.purpose == FolderUse::Calendar)),
             None => {
                 Ok((format!("the folder {}", self.mail_folder(context, id).await?.name), false))
             }

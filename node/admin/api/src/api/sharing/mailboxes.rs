@@ -5,22 +5,23 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{
+    AccountInput, PublicFoldersView, SharedMailboxInput, SharedMailboxPage, SharedMailboxView,
+};
 use posthouse_directory::{
     Account, AccountFilter, AccountKind, AccountState, Delegate, DomainId, SenderRestrictions, User,
 };
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    ColleagueView,
     delegates::{delegates, find_delegate},
     mailbox_access::MailboxAccess,
+    shares::colleague_views,
 };
 use crate::{
     Caller, HttpContext, Input, Problem,
     api::{
-        accounts::{self, AccountInput, AccountView, Page},
+        accounts::{self, Page},
         users,
     },
     problem::{Params, PathParams},
@@ -29,50 +30,12 @@ use crate::{
 /// The name of the account that holds the public folders.
 const PUBLIC_ACCOUNT_NAME: &str = "public-folders";
 
-/// A shared mailbox. It is updated and removed through the user with the same ID.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SharedMailboxView {
-    #[serde(flatten)]
-    account: AccountView,
-    /// The members that were added locally.
-    members: Vec<ColleagueView>,
-    /// The members that come from the external directory.
-    members_of_directory: Vec<ColleagueView>,
-}
-
-/// A page of shared mailboxes.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SharedMailboxPage {
-    /// The shared mailboxes on this page.
-    items: Vec<SharedMailboxView>,
-    /// The total number of shared mailboxes.
-    total: usize,
-}
-
-/// A shared mailbox to create.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct SharedMailboxInput {
-    #[serde(flatten)]
-    account: AccountInput,
-    /// The users and groups who can open the mailbox and send as it, by address, name or ID.
-    #[serde(default)]
-    members: Vec<String>,
-}
-
-/// The public folders of a domain.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct PublicFoldersView {
-    /// The ID of the user whose `folders` and `calendars` are the public folders; null until they
-    /// are set up.
-    mailbox: Option<Uuid>,
-}
-
 fn view(context: &HttpContext, account: &Account) -> SharedMailboxView {
     let of_directory = context.directory.source_attributes(account.id).delegates;
     SharedMailboxView {
-        account: AccountView::new(context, account),
+        account: accounts::account_view(context, account),
         members: delegates(context, account.id),
-        members_of_directory: ColleagueView::from_ids(context, of_directory),
+        members_of_directory: colleague_views(context, of_directory),
     }
 }
 

@@ -3,112 +3,43 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_directory::{AccountId, Share, ShareAccess};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use posthouse_api_types::{AccessLevel, ColleagueView, ShareInput, ShareView};
+use posthouse_directory::{AccountId, Share};
 use uuid::Uuid;
 
 use super::mailbox_access::MailboxAccess;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
-/// The level of access to another user's folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum AccessLevel {
-    /// Can see the free/busy times of a calendar.
-    Busy,
-    /// Can read the folder. Private events appear only as busy times.
-    Read,
-    /// Can also change the folder's contents.
-    Write,
-    /// Can also share and rename the folder.
-    Own,
-}
-
-impl From<ShareAccess> for AccessLevel {
-    fn from(access: ShareAccess) -> Self {
-        match access {
-            ShareAccess::Busy => Self::Busy,
-            ShareAccess::Read => Self::Read,
-            ShareAccess::Write => Self::Write,
-            ShareAccess::Own => Self::Own,
-        }
+fn verb(level: AccessLevel) -> &'static str {
+    match level {
+        AccessLevel::Busy => "sees the busy times of",
+        AccessLevel::Read => "sees",
+        AccessLevel::Write => "changes",
+        AccessLevel::Own => "manages",
     }
 }
 
-impl AccessLevel {
-    fn access(self) -> ShareAccess {
-        match self {
-            Self::Busy => ShareAccess::Busy,
-            Self::Read => ShareAccess::Read,
-            Self::Write => ShareAccess::Write,
-            Self::Own => ShareAccess::Own,
-        }
-    }
-
-    fn verb(self) -> &'static str {
-        match self {
-            Self::Busy => "sees the busy times of",
-            Self::Read => "sees",
-            Self::Write => "changes",
-            Self::Own => "manages",
-        }
-    }
+pub(crate) fn colleague_view(context: &HttpContext, id: AccountId) -> ColleagueView {
+    let mail = context.directory.sharee_name(id).unwrap_or_default();
+    let name = match (context.directory.account(id), mail.strip_prefix('@')) {
+        (Some(account), _) => account.display_name_or_login().to_owned(),
+        (None, Some(domain)) => format!("Everybody in {domain}"),
+        (None, None) if id == Share::EVERYBODY => "Everybody".to_owned(),
+        (None, None) => String::new(),
+    };
+    ColleagueView { id: id.0, name, mail }
 }
 
-/// A user, group or room. In a share, it can also be all users of one domain or of all domains.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ColleagueView {
-    /// The ID of the account or domain; the nil UUID for all domains.
-    pub(super) id: Uuid,
-    /// The display name.
-    pub(super) name: String,
-    /// The address, the name if there is no address, `@domain` or `anyone`.
-    mail: String,
-}
-
-impl ColleagueView {
-    pub(crate) fn new(context: &HttpContext, id: AccountId) -> Self {
-        let mail = context.directory.sharee_name(id).unwrap_or_default();
-        let name = match (context.directory.account(id), mail.strip_prefix('@')) {
-            (Some(account), _) => account.display_name_or_login().to_owned(),
-            (None, Some(domain)) => format!("Everybody in {domain}"),
-            (None, None) if id == Share::EVERYBODY => "Everybody".to_owned(),
-            (None, None) => String::new(),
-        };
-        Self { id: id.0, name, mail }
-    }
-
-    /// Returns the views sorted by name, omitting removed accounts.
-    pub(super) fn from_ids(
-        context: &HttpContext,
-        ids: impl IntoIterator<Item = AccountId>,
-    ) -> Vec<Self> {
-        let mut all: Vec<Self> = ids.into_iter().map(|id| Self::new(context, id)).collect();
-        all.retain(|one| !one.name.is_empty());
-        all.sort_by_cached_key(|one| one.name.to_lowercase());
-        all
-    }
-}
-
-/// A share of a folder.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ShareView {
-    /// The user or group.
-    who: ColleagueView,
-    /// The access level.
-    access: AccessLevel,
-}
-
-/// A share to grant.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ShareInput {
-    /// The address, name or ID of a user or group in the address book, `@domain` for all users of a
-    /// domain, or `anyone`.
-    who: String,
-    /// The access level.
-    access: AccessLevel,
+/// Returns the views sorted by name, omitting removed accounts.
+pub(super) fn colleague_views(
+    context: &HttpContext,
+    ids: impl IntoIterator<Item = AccountId>,
+) -> Vec<ColleagueView> {
+    let mut all: Vec<ColleagueView> =
+        ids.into_iter().map(|id| colleague_view(context, id)).collect();
+    all.retain(|one| !one.name.is_empty());
+    all.sort_by_cached_key(|one| one.name.to_lowercase());
+    all
 }
 
 /// Returns the shares of a folder.
@@ -118,7 +49,7 @@ pub(crate) fn shares(context: &HttpContext, owner: AccountId, folder: u64) -> Ve
         let share = shares.iter().find(|share| share.grantee.0 == who.id)?;
         Some(ShareView { who, access: share.access.into() })
     };
-    let all = ColleagueView::from_ids(context, shares.iter().map(|share| share.grantee));
+    let all = colleague_views(context, shares.iter().map(|share| share.grantee));
     all.into_iter().filter_map(view).collect()
 }
 
@@ -138,8 +69,8 @@ async fn share(
         let text = format!("{} users and groups see it already, which is the most", Share::MAX);
         return Err(Problem::invalid("who", text).remedy("Share it with a group of them."));
     }
-    let change = Share::set(owner, folder, who, Some(input.access.access()));
-    let note = format!("{} {} {what}", ColleagueView::new(context, who).name, input.access.verb());
+    let change = Share::set(owner, folder, who, Some(input.access.into()));
+    let note = format!("{} {} {what}", colleague_view(context, who).name, verb(input.access));
     home.apply(context, vec![change], note).await?;
     Ok(Json(shares(context, owner, folder)))
 }
@@ -155,7 +86,7 @@ async fn unshare(
     if !context.directory.folder_shares(owner, folder).iter().any(|share| share.grantee == who) {
         return Err(Problem::not_found("user or group that sees it"));
     }
-    let note = format!("{} no longer sees {what}", ColleagueView::new(context, who).name);
+    let note = format!("{} no longer sees {what}", colleague_view(context, who).name);
     home.apply(context, vec![Share::set(owner, folder, who, None)], note).await?;
     Ok(StatusCode::NO_CONTENT)
 }

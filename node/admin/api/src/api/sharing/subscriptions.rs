@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::ColleagueView;
 use posthouse_directory::{Account, AccountId, Share, ShareAccess};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{ColleagueView, mailbox_access::MailboxAccess};
+use super::{mailbox_access::MailboxAccess, shares::colleague_views};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// A room or a piece of equipment that the caller may book.
@@ -60,7 +61,7 @@ pub(crate) async fn own_rooms(
             managed: access == Some(ShareAccess::Own),
         }
     };
-    Ok(Json(ColleagueView::from_ids(&context, rooms).into_iter().map(view).collect()))
+    Ok(Json(colleague_views(&context, rooms).into_iter().map(view).collect()))
 }
 
 /// Subscribes to or unsubscribes from another user's folder or, with folder 0, the calendar of a

@@ -1,0 +1,163 @@
+//! The fields that all kinds of accounts have in common.
+
+use posthouse_directory::{Person, Rights};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+/// The administrative rights of an account.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RightsName {
+    /// No administrative rights.
+    #[default]
+    None,
+    /// Manages the accounts of the account's own domain.
+    OwnDomain,
+    /// Reads everything.
+    ReadOnly,
+    /// Reads and changes everything.
+    Full,
+}
+
+impl From<Rights> for RightsName {
+    fn from(rights: Rights) -> Self {
+        match rights {
+            Rights::None => Self::None,
+            Rights::OwnDomain => Self::OwnDomain,
+            Rights::ReadOnly => Self::ReadOnly,
+            Rights::Full => Self::Full,
+        }
+    }
+}
+
+impl From<RightsName> for Rights {
+    fn from(rights: RightsName) -> Self {
+        match rights {
+            RightsName::None => Self::None,
+            RightsName::OwnDomain => Self::OwnDomain,
+            RightsName::ReadOnly => Self::ReadOnly,
+            RightsName::Full => Self::Full,
+        }
+    }
+}
+
+/// The fields common to all accounts.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct AccountView {
+    /// The account ID.
+    pub id: Uuid,
+    /// The domain ID.
+    pub domain: Uuid,
+    /// The domain name.
+    pub domain_name: String,
+    /// The name within the domain: a login name, a group name or an alias pattern.
+    pub name: String,
+    /// The display name.
+    pub display_name: String,
+    /// The primary address; empty if the account has none.
+    pub mail: String,
+    /// Additional addresses: local parts in the account's domain, or full addresses.
+    pub addresses: Vec<String>,
+    /// Whether the account comes from an external directory and is managed there.
+    pub mapped: bool,
+    /// Distinguished name in the external directory.
+    pub dn: String,
+    /// Whether the account is enabled.
+    pub enabled: bool,
+    /// The reason why the account is disabled.
+    pub disabled_because: String,
+    /// Whether the account appears in the address book.
+    pub published: bool,
+    /// Description for administrators.
+    pub description: String,
+    /// The creation time, in milliseconds since the Unix epoch.
+    pub created: u64,
+    /// The time of the last change.
+    pub changed: u64,
+}
+
+/// The fields that can be set on every account.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct AccountInput {
+    /// The domain ID. The default is the primary domain. It cannot be changed later.
+    #[serde(default)]
+    pub domain: Option<Uuid>,
+    /// The name within the domain.
+    pub name: String,
+    /// The display name.
+    #[serde(default)]
+    pub display_name: String,
+    /// Additional addresses: local parts in the account's domain, or full addresses in local
+    /// domains.
+    #[serde(default)]
+    pub addresses: Vec<String>,
+    /// Whether the account appears in the address book. The default is true.
+    #[serde(default = "yes")]
+    pub published: bool,
+    /// Description for administrators.
+    #[serde(default)]
+    pub description: String,
+    /// The account's `changed` value when it was read. The request is rejected if the account has
+    /// changed since then.
+    #[serde(default)]
+    pub changed: Option<u64>,
+}
+
+const fn yes() -> bool {
+    true
+}
+
+impl AccountInput {
+    /// Returns the input that a request with only this name results in. Unlike `default`, it lists
+    /// the account in the address book.
+    pub fn named(name: impl Into<String>) -> Self {
+        Self { name: name.into(), published: yes(), ..Self::default() }
+    }
+}
+
+/// A person's details in the address book.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct PersonView {
+    /// Given name.
+    pub given_name: String,
+    /// Surname.
+    pub surname: String,
+    /// Job title.
+    pub title: String,
+    /// Department.
+    pub department: String,
+    /// Company.
+    pub company: String,
+    /// Office.
+    pub office: String,
+    /// Business telephone.
+    pub phone: String,
+    /// Mobile telephone.
+    pub mobile: String,
+    /// Fax.
+    pub fax: String,
+    /// Home telephone.
+    pub home_phone: String,
+    /// Street, city, postal code, country.
+    pub postal_address: String,
+}
+
+impl From<&Person> for PersonView {
+    fn from(person: &Person) -> Self {
+        Self {
+            given_name: person.given_name.clone(),
+            surname: person.surname.clone(),
+            title: person.title.clone(),
+            department: person.department.clone(),
+            company: person.company.clone(),
+            office: person.office.clone(),
+            phone: person.phone.clone(),
+            mobile: person.mobile.clone(),
+            fax: person.fax.clone(),
+            home_phone: person.home_phone.clone(),
+            postal_address: person.postal_address.clone(),
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! The import and export of users.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+/// A table of users.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ImportInput {
+    /// The text of the file. Use `POST /users/import/text` to convert a file that is not UTF-8. The
+    /// first line names the columns: Name (required), Password, FullName, Description, MailAddress,
+    /// Groups, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax,
+    /// HomePhone and PostalAddress. The column names in exports of other mail servers are also
+    /// recognised. The text can also be a table of groups (with Members) or aliases (with Target),
+    /// Kerio's `users.cfg`, the output of Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases`
+    /// or `virtual` file.
+    pub text: String,
+    /// The domain for names that have none. The default is the primary domain.
+    #[serde(default)]
+    pub domain: Option<Uuid>,
+    /// The template to apply to the new users.
+    #[serde(default)]
+    pub template: Option<Uuid>,
+    /// The numbers of the rows to import, at most 100 per request. If the list is empty, the table
+    /// is only validated.
+    #[serde(default)]
+    pub make: Vec<usize>,
+    /// Generates a password for each user who has none in the table. It appears only in this
+    /// response.
+    #[serde(default)]
+    pub generate_passwords: bool,
+    /// Creates the missing groups that the Groups column names. They are added as extra rows after
+    /// the last one.
+    #[serde(default)]
+    pub make_groups: Option<bool>,
+}
+
+/// The kind of account in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RowKind {
+    /// A user.
+    User,
+    /// A group.
+    Group,
+    /// An alias, or a list with external members.
+    Alias,
+}
+
+/// The import status of a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RowState {
+    /// The account can be created.
+    New,
+    /// The account was created by this request.
+    Made,
+    /// An account with this name already exists.
+    Exists,
+    /// The account cannot be created.
+    Bad,
+}
+
+/// A row of the table.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ImportRow {
+    /// The spreadsheet row number for a table of users, or a sequence number for other files. Rows
+    /// must be imported in this order.
+    pub line: usize,
+    /// The kind of account.
+    pub kind: RowKind,
+    /// The login name. It includes the domain if that differs from the domain of the import.
+    pub name: String,
+    /// The display name.
+    pub display_name: String,
+    /// The import status.
+    pub state: RowState,
+    /// The reason why the account cannot be created; otherwise empty.
+    pub problem: String,
+    /// The generated password. It is present only if the user was created.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = Password)]
+    pub password: Option<String>,
+}
+
+/// The result of validating or importing a table.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ImportReport {
+    /// The columns that were not recognised and are ignored.
+    pub unknown_columns: Vec<String>,
+    /// Notes about the file, one sentence each.
+    pub notes: Vec<String>,
+    /// The rows. If `make` was given, only those rows are listed.
+    pub rows: Vec<ImportRow>,
+}
+
+/// A sample of a table decoded with one charset.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TableReading {
+    /// The charset.
+    pub charset: String,
+    /// Some words whose decoding depends on the charset.
+    pub sample: String,
+}
+
+/// The text of a table.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TableText {
+    /// The decoded text, for `POST /users/import`.
+    pub text: String,
+    /// The charset that was used.
+    pub charset: String,
+    /// If several charsets are equally likely, a sample for each, so that the administrator can
+    /// choose.
+    pub doubt: Vec<TableReading>,
+}
+
+/// Users as a table.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct UserTable {
+    /// CSV with a header line, for `POST /users/import` and spreadsheet applications. It contains
+    /// no passwords.
+    pub table: String,
+    /// The number of users in the table.
+    pub users: usize,
+}
+
+/// The users of a directory.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct DirectoryTable {
+    /// CSV tables, each with a header line, for `POST /users/import`.
+    pub tables: Vec<String>,
+    /// The number of users in the tables.
+    pub users: usize,
+    /// The number of users who are disabled in the directory and were omitted.
+    pub disabled: usize,
+    /// Warnings, one sentence each.
+    pub notes: Vec<String>,
+}

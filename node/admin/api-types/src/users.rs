@@ -1,0 +1,187 @@
+//! Users, their passwords and their removal.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use crate::accounts::{AccountInput, AccountView, PersonView, RightsName};
+
+/// The purpose of a user's mailbox.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MailboxPurpose {
+    /// A personal mailbox.
+    Person,
+    /// A shared mailbox, which its members open.
+    Shared,
+    /// The mailbox that holds a domain's public folders.
+    Public,
+}
+
+/// A user.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct UserView {
+    #[serde(flatten)]
+    pub account: AccountView,
+    /// The purpose of the mailbox.
+    pub purpose: MailboxPurpose,
+    /// Personal details.
+    pub person: PersonView,
+    /// Kerberos principals.
+    pub principals: Vec<String>,
+    /// Additional login names.
+    pub login_names: Vec<String>,
+    /// Whether the user has a locally stored password.
+    pub has_password: bool,
+    /// Whether the user must change the password at the next sign-in.
+    pub must_change_password: bool,
+    /// When the password was set, in milliseconds since the Unix epoch, if that is known.
+    pub password_changed: Option<u64>,
+    /// When the account expires, in milliseconds since the Unix epoch.
+    pub expires: Option<u64>,
+    /// The last sign-in to any service, in milliseconds since the Unix epoch. It can lag by up to
+    /// an hour, and is null if none is known.
+    #[serde(rename = "last_sign_on")]
+    pub last_login: Option<u64>,
+    /// The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
+    pub last_service: Option<String>,
+    /// The rights assigned directly to the user.
+    pub rights: RightsName,
+    /// The rights including those from groups.
+    pub effective_rights: RightsName,
+    /// The storage quota in bytes; 0 means unlimited. If null, the setting `mailbox.quota_bytes`
+    /// applies.
+    pub quota_bytes: Option<u64>,
+    /// The maximum number of items; null means unlimited.
+    pub quota_items: Option<u64>,
+    /// Whether the user can exchange mail only within the user's own domain.
+    pub own_domain_only: bool,
+    /// Whether that restriction applies, either directly or through a group.
+    pub effective_own_domain_only: bool,
+    /// The maximum size in bytes of a message that the user sends. If null, the global limit
+    /// applies.
+    pub max_message_bytes: Option<u64>,
+    /// The store that holds the mailbox, if any.
+    pub store: Option<u64>,
+    /// The bytes in use. Present only when a single user is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub used_bytes: Option<u64>,
+    /// The number of items. Present only when a single user is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub used_items: Option<u64>,
+    /// Whether the user has a photo. Present only when a single user is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub has_photo: Option<bool>,
+    /// Whether the user can be removed. A user who still exists in an external directory can only
+    /// be disabled.
+    pub removable: bool,
+    /// The mailbox transfer, while the user is being removed.
+    pub successor: Option<MailboxTransferView>,
+}
+
+/// A page of users.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct UserPage {
+    /// The users on this page.
+    pub items: Vec<UserView>,
+    /// The total number of users.
+    pub total: usize,
+}
+
+/// A user to create or update.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+pub struct UserInput {
+    #[serde(flatten)]
+    pub account: AccountInput,
+    /// Personal details.
+    #[serde(default)]
+    pub person: PersonView,
+    /// The initial password; only on creation. Without one, the user cannot sign in with a
+    /// password.
+    #[serde(default)]
+    #[schema(format = Password)]
+    pub password: Option<String>,
+    /// Whether the user must change the password at the first sign-in; only on creation.
+    #[serde(default)]
+    pub must_change_password: bool,
+    /// The rights assigned directly to the user.
+    #[serde(default)]
+    pub rights: RightsName,
+    /// The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
+    /// applies.
+    #[serde(default)]
+    pub quota_bytes: Option<u64>,
+    /// The maximum number of items; unlimited if omitted or 0.
+    #[serde(default)]
+    pub quota_items: Option<u64>,
+    /// Whether the user can exchange mail only within the user's own domain.
+    #[serde(default)]
+    pub own_domain_only: bool,
+    /// The maximum size in bytes of a message that the user sends. If omitted or 0, the global
+    /// limit applies.
+    #[serde(default)]
+    pub max_message_bytes: Option<u64>,
+    /// The template that supplies omitted values; only on creation.
+    #[serde(default)]
+    pub template: Option<Uuid>,
+}
+
+/// A new password.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct NewPassword {
+    /// The password.
+    #[schema(format = Password)]
+    pub password: String,
+    /// Whether the user must change the password at the next sign-in.
+    #[serde(default)]
+    pub must_change: bool,
+}
+
+/// Whether a password change is required at the next sign-in.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MustChange {
+    /// Whether the user must change the password.
+    pub must_change: bool,
+}
+
+/// The new state of an account.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct NewState {
+    /// Whether the account is enabled.
+    pub enabled: bool,
+    /// The reason for disabling the account. The default is `disabled by an administrator`.
+    #[serde(default)]
+    pub because: String,
+}
+
+/// The effects of removing a user.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RemovalView {
+    /// Whether the account stays, disabled, because its external directory still has it.
+    pub stays: bool,
+    /// The number of messages in the mailbox.
+    pub messages: u64,
+    /// The total size of the messages.
+    pub bytes: u64,
+    /// The mailbox transfer, if any.
+    pub successor: Option<MailboxTransferView>,
+}
+
+/// The transfer of a removed user's mailbox to another user.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = SuccessorView)]
+pub struct MailboxTransferView {
+    /// The ID of the target user.
+    pub id: Uuid,
+    /// The address of the target user.
+    pub name: String,
+    /// The destination folder in the target's mailbox.
+    pub folder: String,
+    /// The number of messages at the start of the transfer. The usage of the source mailbox shows
+    /// how many remain.
+    pub messages: u64,
+    /// The reason why the transfer is stalled; empty if it is progressing.
+    pub problem: String,
+}
