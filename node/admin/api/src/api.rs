@@ -49,6 +49,7 @@ mod resources;
 mod restores;
 mod retained_mailboxes;
 mod retention;
+mod rights;
 mod schema_limits;
 mod session;
 mod settings;

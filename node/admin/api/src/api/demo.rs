@@ -22,7 +22,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    demo_names::{DEPARTMENTS, GIVEN_NAMES, MESSAGES, SURNAMES},
+    demo_names::{DEPARTMENTS, MESSAGES, names, pick},
     demo_objects::ObjectTemplates,
     users,
 };
@@ -242,14 +242,6 @@ impl DemoGenerator {
             _ => Ok(()),
         }
     }
-}
-
-pub(super) fn pick(list: &'static [&'static str], number: u32) -> &'static str {
-    list.get(number as usize % list.len()).copied().unwrap_or_default()
-}
-
-pub(super) fn names(number: u32) -> (&'static str, &'static str) {
-    (pick(GIVEN_NAMES, number), pick(SURNAMES, number / GIVEN_NAMES.len() as u32))
 }
 
 fn name(number: u32) -> String {

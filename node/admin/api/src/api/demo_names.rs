@@ -1,12 +1,12 @@
 //! Names for demo users.
 
-pub(crate) const GIVEN_NAMES: &[&str] = &[
+const GIVEN_NAMES: &[&str] = &[
     "Anna", "Bruno", "Clara", "David", "Elif", "Farid", "Greta", "Hugo", "Ines", "Jonas", "Karin",
     "Luca", "Mira", "Nadia", "Omar", "Petra", "Quirin", "Rosa", "Samir", "Tessa", "Umut", "Vera",
     "Walter", "Xenia", "Yara", "Zoran",
 ];
 
-pub(crate) const SURNAMES: &[&str] = &[
+const SURNAMES: &[&str] = &[
     "Adler", "Berger", "Costa", "Dietrich", "Engel", "Fischer", "Graf", "Haas", "Ivanov", "Jansen",
     "Keller", "Lindner", "Meier", "Novak", "Ott", "Peters", "Quast", "Richter", "Schulz", "Tanaka",
     "Ullmann", "Vogel", "Weber", "Yilmaz", "Zander",
@@ -33,3 +33,11 @@ pub(crate) const EVENT_TITLES: &[&str] = &[
     "Training",
     "Dentist",
 ];
+
+pub(super) fn pick(list: &'static [&'static str], number: u32) -> &'static str {
+    list.get(number as usize % list.len()).copied().unwrap_or_default()
+}
+
+pub(super) fn names(number: u32) -> (&'static str, &'static str) {
+    (pick(GIVEN_NAMES, number), pick(SURNAMES, number / GIVEN_NAMES.len() as u32))
+}

@@ -12,10 +12,7 @@ use posthouse_store::{
     Stores,
 };
 
-use super::{
-    demo::{names, pick},
-    demo_names::EVENT_TITLES,
-};
+use super::demo_names::{EVENT_TITLES, names, pick};
 use crate::Problem;
 
 /// The placeholder for the mailbox id in a UID.

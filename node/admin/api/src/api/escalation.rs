@@ -6,7 +6,7 @@ use std::collections::HashSet;
 
 use posthouse_directory::{Account, AccountId, AccountKind, DomainId, MailLimits, Rights, SendAs};
 
-use super::accounts::{ancestor_groups, effective_rights};
+use super::rights::{ancestor_groups, effective_rights};
 use crate::{Caller, HttpContext, Problem};
 
 /// Rejects a name or address at which a higher administrator receives mail. Aliases take precedence

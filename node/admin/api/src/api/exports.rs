@@ -16,7 +16,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{accounts, retained_mailboxes, users};
+use super::{accounts, retained_mailboxes, rights::effective_rights, users};
 use crate::{
     Caller, HttpContext, Problem,
     problem::{Params, PathParams},
@@ -118,7 +118,7 @@ fn authorize_export(
     if !caller.can_see(account.domain) || context.directory.store_of(account.id).is_none() {
         return Err(Problem::not_found("mailbox"));
     }
-    caller.check_can_modify(account, accounts::effective_rights(context, account))?;
+    caller.check_can_modify(account, effective_rights(context, account))?;
     Ok(accounts::qualified_name(context, account))
 }
 

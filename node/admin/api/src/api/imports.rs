@@ -48,8 +48,7 @@ pub(crate) async fn import_users(
             format!("at most {MAX_CREATED_PER_REQUEST} lines at a time"),
         ));
     }
-    let mut table =
-        ImportTable::read(&input.text).map_err(|reason| Problem::invalid("text", reason))?;
+    let mut table = read_table(&input.text).map_err(|reason| Problem::invalid("text", reason))?;
     let domain = users::domain_of(&context, &caller, input.domain)?;
     let mut lists =
         ListImporter { context: &context, caller: &caller, domain, pending: HashMap::new() };
@@ -60,7 +59,26 @@ pub(crate) async fn import_users(
         };
         lists::add_missing_groups(&mut table, |name| found(name).is_some());
     }
-    let mut importer = UserImporter::new(&context, &caller, &input, &table, domain);
+    let importer = UserImporter::new(&context, &caller, &input, &table, domain);
+    let mut rows = import_user_rows(&input, &table, importer, &mut lists).await;
+    rows.extend(import_list_rows(&input, &table, &mut lists).await);
+    let (unknown_columns, notes) = (table.unknown_columns.clone(), table.notes.clone());
+    Ok(Json(ImportReport { unknown_columns, notes, rows }))
+}
+
+/// Parses a file in any of the supported formats.
+fn read_table(text: &str) -> Result<ImportTable, String> {
+    other_formats::read(text).unwrap_or_else(|| ImportTable::parse(text))
+}
+
+/// Validates all users or creates the selected ones. Valid users are recorded in `lists`, so that
+/// groups and aliases can refer to them.
+async fn import_user_rows<'a>(
+    input: &ImportInput,
+    table: &'a ImportTable,
+    mut importer: UserImporter<'a>,
+    lists: &mut ListImporter<'_>,
+) -> Vec<ImportRow> {
     let mut rows = Vec::new();
     for user in &table.users {
         let (line, display_name) = (user.line, user.display_name.clone());
@@ -87,6 +105,16 @@ pub(crate) async fn import_users(
             tokio::task::yield_now().await;
         }
     }
+    rows
+}
+
+/// Validates all groups and aliases or creates the selected ones.
+async fn import_list_rows(
+    input: &ImportInput,
+    table: &ImportTable,
+    lists: &mut ListImporter<'_>,
+) -> Vec<ImportRow> {
+    let mut rows = Vec::new();
     for (line, list) in &table.lists {
         if input.make.is_empty() || input.make.contains(line) {
             let (kind, state, problem) = lists.import(list, !input.make.is_empty()).await;
@@ -103,14 +131,13 @@ pub(crate) async fn import_users(
             tokio::task::yield_now().await;
         }
     }
-    let (unknown_columns, notes) = (table.unknown_columns.clone(), table.notes.clone());
-    Ok(Json(ImportReport { unknown_columns, notes, rows }))
+    rows
 }
 
 /// Parses arbitrary bytes as a user file, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz_table(bytes: &[u8]) {
     if let Ok(found) = posthouse_import::charset::decode(bytes, None, "test") {
-        let _ = ImportTable::read(&found.text);
+        let _ = read_table(&found.text);
     }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{accounts, domains, networks};
+use super::{accounts, domains, networks, rights::effective_rights};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// The administrator's rules for inbound external mail.
@@ -274,6 +274,6 @@ pub(crate) async fn put_user_rules(
     Input(rules): Input<UserRules>,
 ) -> Result<Json<UserRulesView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    caller.check_can_modify(&account, accounts::effective_rights(&context, &account))?;
+    caller.check_can_modify(&account, effective_rights(&context, &account))?;
     set_user_rules(&context, caller.actor.clone(), &account, rules).await
 }

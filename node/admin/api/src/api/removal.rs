@@ -18,7 +18,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::accounts;
+use super::{accounts, rights::effective_rights};
 use crate::{
     Caller, HttpContext, Problem,
     problem::{Params, PathParams},
@@ -314,7 +314,7 @@ pub(super) async fn remove_and_retain(
     caller: &Caller,
     account: &Account,
 ) -> Result<(), Problem> {
-    let rights = accounts::effective_rights(context, account);
+    let rights = effective_rights(context, account);
     let change = retained::removal_change(&context.directory, account, rights);
     Ok(context.directory.change(caller.actor.clone(), change).await?)
 }

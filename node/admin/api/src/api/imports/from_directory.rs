@@ -76,7 +76,7 @@ fn line_of(user: &ImportCandidate) -> String {
 mod tests {
     use posthouse_directory::Person;
 
-    use super::{super::table::ImportTable, *};
+    use super::{super::read_table, *};
 
     #[test]
     fn directory_users_are_split_into_importable_tables() {
@@ -91,8 +91,7 @@ mod tests {
             .collect();
         let tables = tables(&users);
         assert!(tables.len() > 1 && tables.iter().all(|table| table.len() <= MAX_CHUNK_BYTES));
-        let read =
-            |text: &String| ImportTable::read(text).unwrap_or_else(|error| panic!("{error}"));
+        let read = |text: &String| read_table(text).unwrap_or_else(|error| panic!("{error}"));
         let read: Vec<_> = tables.iter().map(read).collect();
         assert_eq!(read.iter().map(|table| table.users.len()).sum::<usize>(), users.len());
         let first = read[0].users.first().unwrap();

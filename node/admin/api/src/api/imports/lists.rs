@@ -80,6 +80,22 @@ enum ResolvedMember {
     Address,
 }
 
+/// Returns a group with those members that exist already.
+fn group_of(members: &[ResolvedMember]) -> AccountKind {
+    let mut seen = HashSet::new();
+    let ids = members.iter().filter_map(|member| match member {
+        ResolvedMember::Account(id) => Some(*id),
+        _ => None,
+    });
+    let members = ids.filter(|id| seen.insert(*id)).collect();
+    AccountKind::Group(GroupInfo { members, ..GroupInfo::default() })
+}
+
+/// Formats a problem and its remedy for the report.
+fn describe(problem: Problem) -> String {
+    format!("{}. {}", problem.message, problem.remedy).trim_end_matches([' ', '.']).to_owned()
+}
+
 impl ListImporter<'_> {
     /// Returns the domain and local part of a name, if the domain is visible to the caller.
     pub(super) fn split_name(&self, name: &str, within: DomainId) -> Option<(DomainId, String)> {
@@ -136,11 +152,6 @@ impl ListImporter<'_> {
     /// Builds the account for a list. Returns `None` if the account already exists.
     fn plan(&self, list: &ImportedList, kind: &mut RowKind) -> Result<Option<Account>, String> {
         let (context, caller) = (self.context, self.caller);
-        let describe = |problem: Problem| {
-            format!("{}. {}", problem.message, problem.remedy)
-                .trim_end_matches([' ', '.'])
-                .to_owned()
-        };
         let (domain, local) = self
             .split_name(&list.name, self.domain)
             .ok_or("its domain is none here: make the domain first")?;
@@ -152,11 +163,8 @@ impl ListImporter<'_> {
             )
         };
         if let Some(same) = existing.iter().find(is_match) {
-            *kind = if matches!(same.kind, AccountKind::Group(_)) {
-                RowKind::Group
-            } else {
-                RowKind::Alias
-            };
+            let is_group = matches!(same.kind, AccountKind::Group(_));
+            *kind = if is_group { RowKind::Group } else { RowKind::Alias };
             return Ok(None);
         }
         if !list.is_group
@@ -180,17 +188,9 @@ impl ListImporter<'_> {
             description: list.description.clone(),
             changed: None,
         };
-        let account_kind = if list.is_group
-            && !resolved.iter().any(|one| matches!(one, ResolvedMember::Address))
-        {
-            let mut seen = HashSet::new();
-            let ids = resolved.iter().filter_map(|one| {
-                if let ResolvedMember::Account(id) = one { Some(*id) } else { None }
-            });
-            AccountKind::Group(GroupInfo {
-                members: ids.filter(|id| seen.insert(*id)).collect(),
-                ..GroupInfo::default()
-            })
+        let has_address = resolved.iter().any(|one| matches!(one, ResolvedMember::Address));
+        let account_kind = if list.is_group && !has_address {
+            group_of(&resolved)
         } else {
             *kind = RowKind::Alias;
             input.addresses.retain(|address| *address != list.name);

@@ -95,11 +95,8 @@ pub(super) fn line(user: &ExportRow<'_>) -> String {
 }
 
 impl ImportTable {
-    /// Parses a file. An error concerns the whole file and is meant for an administrator.
-    pub(super) fn read(text: &str) -> Result<Self, String> {
-        if let Some(other) = super::other_formats::read(text) {
-            return other;
-        }
+    /// Parses a table of users. An error concerns the whole file and is meant for an administrator.
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (text, named) = csv::normalise(text);
         let (separator, head) = detect_layout(&text, named);
         let mut records = csv::parse(&text, separator, usize::MAX)?;
@@ -289,12 +286,13 @@ pub(super) fn addresses(text: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::imports::read_table;
 
     #[test]
     fn heading_does_not_change_the_detected_format() {
         for heading in ["Staff: 2026", "<Company> staff"] {
             let text = format!("{heading}\nName\tFullName\n{}", "anna@x.test\tAnna\n".repeat(5));
-            let table = ImportTable::read(&text).unwrap_or_else(|error| panic!("{error}"));
+            let table = read_table(&text).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!((table.users.len(), table.lists.len()), (5, 0), "{heading}");
         }
     }
@@ -312,7 +310,7 @@ mod tests {
             groups: &groups,
             person: &person,
         };
-        let table = ImportTable::read(&(csv::line(COLUMNS) + &line(&row)));
+        let table = read_table(&(csv::line(COLUMNS) + &line(&row)));
         let table = table.unwrap_or_else(|error| panic!("{error}"));
         assert!(table.unknown_columns.is_empty(), "{:?}", table.unknown_columns);
         let user = table.users.first().unwrap();
@@ -340,20 +338,20 @@ mod tests {
             for cell in exported.split([';', ',']) {
                 assert!(!cell.trim_matches('"').starts_with(['=', '+', '-', '@']), "{exported}");
             }
-            let table = ImportTable::read(&(csv::line(COLUMNS) + &exported));
+            let table = read_table(&(csv::line(COLUMNS) + &exported));
             let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
             assert_eq!([&user.name, &user.display_name, &user.description], ["-anna", text, text]);
             assert_eq!(user.person["title"], text);
             assert_eq!(user.groups, ["=staff", "+sales"]);
         }
-        let table = ImportTable::read("Name;Password\nanna;'=secret\n");
+        let table = read_table("Name;Password\nanna;'=secret\n");
         let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
         assert_eq!(user.password.as_deref(), Some("'=secret"));
     }
 
     #[test]
     fn columns_are_recognised_in_any_order_and_spelling() {
-        let table = ImportTable::read(
+        let table = read_table(
             "Groups;mail-address;NAME;Full Name;Shoe size;first name;Surname\n\
              staff,sales;anna.berg,a.b@x.test;Anna;;42;Anna;Berg\n",
         );
@@ -373,10 +371,10 @@ mod tests {
             ("anna;Anna Berg\n", "the first line must name the columns"),
             ("Name Password\nanna x\n", "the first line must name the columns"),
         ] {
-            let error = ImportTable::read(text).err().unwrap();
+            let error = read_table(text).err().unwrap();
             assert!(error.contains(expected), "{error}");
         }
-        let table = ImportTable::read("Name;FullName\nanna;x;y\nben;x;;\n");
+        let table = read_table("Name;FullName\nanna;x;y\nben;x;;\n");
         let table = table.unwrap_or_else(|error| panic!("{error}"));
         let problem = table.users[0].problem.clone().unwrap();
         assert!(problem.contains("3 fields for 2 columns"), "{problem}");
@@ -395,7 +393,7 @@ mod tests {
             "sep=|\r\"Name\"|\"SamAccountName\"|\"EmailAddresses\"\r\
              Anna Berg|anna@x.test|{SMTP:anna@x.test, smtp:info@x.test}\r",
         ] {
-            let table = ImportTable::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
+            let table = read_table(text).unwrap_or_else(|error| panic!("{error}: {text}"));
             assert_eq!((table.users.len(), table.unknown_columns.len()), (1, 0), "{text}");
             let user = &table.users[0];
             assert_eq!((&*user.name, &*user.display_name), ("anna@x.test", "Anna Berg"), "{text}");
@@ -414,7 +412,7 @@ mod tests {
             ("Name;Vorname;Benutzername\nBerg;Anna;aberg\n", "aberg", 0),
             ("Name;Vorname;Benutzername\nanna;Anna;aberg\n", "anna", 1),
         ] {
-            let table = ImportTable::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
+            let table = read_table(text).unwrap_or_else(|error| panic!("{error}: {text}"));
             assert_eq!(table.users[0].name, name, "{text}");
             assert_eq!(table.unknown_columns.len(), unknown, "{text}");
         }
@@ -424,7 +422,7 @@ mod tests {
     fn multi_line_cells_are_joined_for_single_line_fields() {
         let text =
             "Name;FullName;PostalAddress\r\nanna;\"Anna\r\nBerg\";\"Street 1\r\nBerlin\"\r\n";
-        let table = ImportTable::read(text).unwrap_or_else(|error| panic!("{error}"));
+        let table = read_table(text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(table.users[0].display_name, "Anna Berg");
         assert_eq!(table.users[0].person["postal_address"], "Street 1\nBerlin");
     }

@@ -1,0 +1,68 @@
+//! The administrative rights that control of an account confers.
+
+use std::collections::HashSet;
+
+use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, Rights};
+
+use crate::HttpContext;
+
+/// The number of groups that are read from the directory at a time.
+const GROUPS_PER_PAGE: usize = 1000;
+
+/// Returns the rights that control of an account confers. Control of a group's membership confers
+/// the rights of all groups that contain it. Proxy authorisation and archive search count as full
+/// rights, because they expose the mail of all domains.
+pub(super) fn effective_rights(context: &HttpContext, account: &Account) -> Rights {
+    let (ancestors, rights) = match account.kind {
+        AccountKind::Group(_) => ancestor_groups(context, account.id),
+        // Disabled groups count, because they can be enabled again.
+        AccountKind::User(_) => {
+            (ancestor_groups(context, account.id).0, context.directory.rights(account.id))
+        }
+        _ => return Rights::None,
+    };
+    let can_impersonate =
+        context.auth.proxies().iter().any(|(granted, _)| ancestors.contains(granted));
+    let can_search_archive =
+        posthouse_archive::SearchRight::for_account(&context.directory, account.id).is_some();
+    if can_impersonate || can_search_archive { Rights::Full } else { rights }
+}
+
+/// Returns the account together with all groups that contain it, including nested and disabled
+/// ones, and the highest rights that these groups confer.
+pub(super) fn ancestor_groups(
+    context: &HttpContext,
+    account: AccountId,
+) -> (HashSet<AccountId>, Rights) {
+    let mut groups = Vec::new();
+    loop {
+        let listing = AccountFilter {
+            kind: Some("group"),
+            offset: groups.len(),
+            limit: GROUPS_PER_PAGE,
+            ..AccountFilter::default()
+        };
+        let (page, _) = context.directory.list(&listing);
+        if page.is_empty() {
+            break;
+        }
+        groups.extend(page);
+    }
+    let mut ancestors = HashSet::from([account]);
+    let mut rights = Rights::None;
+    loop {
+        let before = ancestors.len();
+        for group in &groups {
+            if let AccountKind::Group(info) = &group.kind
+                && (ancestors.contains(&group.id)
+                    || info.members.iter().any(|id| ancestors.contains(id)))
+            {
+                ancestors.insert(group.id);
+                rights = rights.max(info.rights);
+            }
+        }
+        if ancestors.len() == before {
+            return (ancestors, rights);
+        }
+    }
+}
