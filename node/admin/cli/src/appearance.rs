@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
-use serde_json::{Value, json};
+use posthouse_api_types::{AppearanceForm, AppearanceLink};
+use serde_json::Value;
 
 use super::CliSession;
 
@@ -70,42 +71,40 @@ pub struct AppearanceFields {
 }
 
 impl AppearanceFields {
-    /// Applies the given options to `form` and leaves its other fields unchanged.
-    fn apply(self, form: &mut Value) -> Result<()> {
-        let Some(form) = form.as_object_mut() else { bail!("the node's answer is not understood") };
+    /// Applies the given options to the `current` form and leaves its other fields unchanged.
+    fn apply(self, mut current: Value) -> Result<AppearanceForm> {
+        // `--unset` names fields as they appear in JSON.
+        let fields = current.as_object_mut().context("the node's answer is not understood")?;
         for field in &self.unset {
-            form.remove(field).with_context(|| format!("there is no field {field:?}"))?;
+            fields.remove(field).with_context(|| format!("there is no field {field:?}"))?;
         }
+        let form: AppearanceForm =
+            serde_json::from_value(current).context("the node's answer is not understood")?;
         let link = |text: &String| {
             let (label, url) = text.split_once('=').context("a link is written as LABEL=URL")?;
-            Ok(json!({ "label": label, "url": url }))
+            Ok(AppearanceLink { label: label.to_owned(), url: url.to_owned() })
         };
-        let links: Vec<Value> = self.links.iter().map(link).collect::<Result<_>>()?;
-        let scaled =
-            |number: Option<u32>, unit: u64| json!(number.map(|one| u64::from(one) * unit));
-        let given = [
-            ("name", json!(self.name)),
-            ("colour", json!(self.colour)),
-            ("notice", json!(self.notice)),
-            ("links", json!(links)),
-            ("hosts", json!(self.hosts)),
-            ("language", json!(self.language)),
-            ("conversations", json!(self.conversations)),
-            ("rules", json!(self.rules)),
-            ("forward_outside", json!(self.forward_outside)),
-            ("remote_pictures", json!(self.remote_pictures)),
-            ("offline", json!(self.offline)),
-            ("max_attachment_bytes", scaled(self.max_attachment_mb, 1 << 20)),
-            ("signature", json!(self.signature)),
-            ("session_seconds", scaled(self.session_hours, 3_600)),
-            ("idle_seconds", scaled(self.idle_minutes, 60)),
-        ];
-        for (field, value) in given {
-            if !value.is_null() && value != json!([]) {
-                form.insert(field.to_owned(), value);
-            }
-        }
-        Ok(())
+        let links: Vec<_> = self.links.iter().map(link).collect::<Result<_>>()?;
+        let scaled = |number: Option<u32>, unit: u64| number.map(|one| u64::from(one) * unit);
+        Ok(AppearanceForm {
+            name: self.name.or(form.name),
+            colour: self.colour.or(form.colour),
+            logo: form.logo,
+            links: if links.is_empty() { form.links } else { Some(links) },
+            notice: self.notice.or(form.notice),
+            hosts: if self.hosts.is_empty() { form.hosts } else { self.hosts },
+            language: self.language.or(form.language),
+            conversations: self.conversations.or(form.conversations),
+            rules: self.rules.or(form.rules),
+            forward_outside: self.forward_outside.or(form.forward_outside),
+            remote_pictures: self.remote_pictures.or(form.remote_pictures),
+            offline: self.offline.or(form.offline),
+            max_attachment_bytes: scaled(self.max_attachment_mb, 1 << 20)
+                .or(form.max_attachment_bytes),
+            signature: self.signature.or(form.signature),
+            session_seconds: scaled(self.session_hours, 3_600).or(form.session_seconds),
+            idle_seconds: scaled(self.idle_minutes, 60).or(form.idle_seconds),
+        })
     }
 }
 
@@ -143,8 +142,7 @@ pub(super) async fn appearance(session: &CliSession, command: AppearanceCommand)
         }
         AppearanceCommand::Set { fields, whose } => {
             let path = path(session, &whose).await?;
-            let mut form = session.get(&path).await?;
-            fields.apply(&mut form)?;
+            let form = fields.apply(session.get(&path).await?)?;
             session.print_success("The appearance was changed.", &session.put(&path, &form).await?)
         }
         AppearanceCommand::Logo { file, remove, whose } => {

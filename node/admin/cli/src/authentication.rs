@@ -5,29 +5,36 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
+use posthouse_api_types::{
+    AuthorityInput, CertificateInput, CertificateView, ClientCertificates, ProxyInput, ProxyView,
+    TrustedAuthorityView,
+};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::Column, system::format_timestamp};
+use super::{CliSession, format_utc, output::TableColumn};
 
-const PROXIES: &[Column] = &[
-    ("NAME", "name"),
-    ("KIND", "kind"),
-    ("FROM", "networks"),
-    ("FOR", "services"),
-    ("AS", "account_names"),
-    ("AS USERS OF", "domain_names"),
+const PROXIES: &[TableColumn<ProxyView>] = &[
+    ("NAME", |proxy| json!(proxy.name)),
+    ("KIND", |proxy| json!(proxy.kind)),
+    ("FROM", |proxy| json!(proxy.networks)),
+    ("FOR", |proxy| json!(proxy.services)),
+    ("AS", |proxy| json!(proxy.account_names)),
+    ("AS USERS OF", |proxy| json!(proxy.domain_names)),
 ];
-const CERTIFICATES: &[Column] = &[
-    ("ID", "id"),
-    ("LABEL", "label"),
-    ("SUBJECT", "subject"),
-    ("SHA-256", "fingerprint"),
-    ("REGISTERED", "registered"),
-    ("ENDS", "ends"),
+const CERTIFICATES: &[TableColumn<CertificateView>] = &[
+    ("ID", |certificate| json!(certificate.id)),
+    ("LABEL", |certificate| json!(certificate.label)),
+    ("SUBJECT", |certificate| json!(certificate.subject)),
+    ("SHA-256", |certificate| json!(certificate.fingerprint)),
+    ("REGISTERED", |certificate| json!(format_utc(certificate.registered))),
+    ("ENDS", |certificate| json!(certificate.ends.map(format_utc))),
 ];
-const CA_COLUMNS: &[Column] =
-    &[("SUBJECT", "subject"), ("SHA-256", "fingerprint"), ("ENDS", "ends")];
+const CA_COLUMNS: &[TableColumn<TrustedAuthorityView>] = &[
+    ("SUBJECT", |ca| json!(ca.subject)),
+    ("SHA-256", |ca| json!(ca.fingerprint)),
+    ("ENDS", |ca| json!(format_utc(ca.ends))),
+];
 
 #[derive(Debug, Subcommand)]
 pub enum ProxyCommand {
@@ -111,17 +118,18 @@ pub enum ClientCertificateCommand {
 pub(super) async fn proxy(session: &CliSession, command: ProxyCommand) -> Result<()> {
     let kind = |group| if group { "groups" } else { "users" };
     match command {
-        ProxyCommand::List => session.print_list(&session.get("proxies").await?, PROXIES),
+        ProxyCommand::List => {
+            let proxies = session.get_as::<Vec<ProxyView>>("proxies").await?;
+            session.print_rows(&proxies.json, &proxies.body, None, PROXIES)
+        }
         ProxyCommand::Grant { name, group, from, services, accounts, domains } => {
             let id = session.id(kind(group), &name).await?;
             let accounts = session.member_ids(&accounts).await?;
             let mut domain_ids = Vec::new();
             for domain in &domains {
-                domain_ids.push(session.id("domains", domain).await?);
+                domain_ids.push(session.uuid("domains", domain).await?);
             }
-            let body = json!({
-                "networks": from, "services": services, "accounts": accounts, "domains": domain_ids,
-            });
+            let body = ProxyInput { networks: from, services, accounts, domains: domain_ids };
             session.put(&format!("proxies/{id}"), &body).await?;
             session.print_success(&format!("{name} may act as others."), &Value::Null)
         }
@@ -140,14 +148,13 @@ pub(super) async fn certificate(
     match command {
         ClientCertificateCommand::List { name } => {
             let id = session.id("users", &name).await?;
-            let mut list = session.get(&format!("users/{id}/certificates")).await?;
-            format_dates(session, &mut list);
-            session.print_list(&list, CERTIFICATES)
+            let path = format!("users/{id}/certificates");
+            let list = session.get_as::<Vec<CertificateView>>(&path).await?;
+            session.print_rows(&list.json, &list.body, None, CERTIFICATES)
         }
         ClientCertificateCommand::Add { name, file, label } => {
             let id = session.id("users", &name).await?;
-            let certificate = read(&file)?;
-            let body = json!({ "certificate": certificate, "label": label });
+            let body = CertificateInput { certificate: read(&file)?, label };
             session.post(&format!("users/{id}/certificates"), &body).await?;
             session.print_success("The certificate is registered.", &Value::Null)
         }
@@ -158,17 +165,16 @@ pub(super) async fn certificate(
             session.print_success("The certificate was taken back.", &Value::Null)
         }
         ClientCertificateCommand::Authorities => {
-            let mut found = session.get("client-certificates").await?["authorities"].take();
-            format_dates(session, &mut found);
-            session.print_list(&found, CA_COLUMNS)
+            let all = authorities(session).await?;
+            session.print_rows(&json!(all), &all, None, CA_COLUMNS)
         }
         ClientCertificateCommand::Trust { file } => {
-            let body = json!({ "certificate": read(&file)? });
+            let body = AuthorityInput { certificate: read(&file)? };
             session.post("client-certificates/authorities", &body).await?;
             session.print_success("Its certificates are believed.", &Value::Null)
         }
         ClientCertificateCommand::Distrust { fingerprint } => {
-            let all = session.get("client-certificates").await?["authorities"].take();
+            let all = authorities(session).await?;
             let fingerprint = find_fingerprint_by_prefix(&all, &fingerprint)?;
             let path = format!(
                 "client-certificates/authorities?fingerprint={}",
@@ -184,29 +190,17 @@ fn read(file: &Path) -> Result<String> {
     std::fs::read_to_string(file).with_context(|| format!("{} cannot be read", file.display()))
 }
 
-/// Formats the timestamps in a list, unless JSON output is requested.
-fn format_dates(session: &CliSession, list: &mut Value) {
-    if session.json {
-        return;
-    }
-    for row in list.as_array_mut().into_iter().flatten() {
-        for field in ["registered", "ends"] {
-            if row[field].is_u64() {
-                row[field] = json!(format_timestamp(&row[field]));
-            }
-        }
-    }
+async fn authorities(session: &CliSession) -> Result<Vec<TrustedAuthorityView>> {
+    Ok(session.get_as::<ClientCertificates>("client-certificates").await?.body.authorities)
 }
 
 /// Returns the only fingerprint that starts with `text`. A prefix is accepted because tables
 /// truncate fingerprints.
-fn find_fingerprint_by_prefix(authorities: &Value, text: &str) -> Result<String> {
+fn find_fingerprint_by_prefix(authorities: &[TrustedAuthorityView], text: &str) -> Result<String> {
     let text = text.trim_end_matches('…').to_uppercase();
-    let all = authorities.as_array().into_iter().flatten();
-    let mut matching =
-        all.filter_map(|one| one["fingerprint"].as_str()).filter(|one| one.starts_with(&text));
+    let mut matching = authorities.iter().filter(|ca| ca.fingerprint.starts_with(&text));
     match (matching.next(), matching.next()) {
-        (Some(one), None) => Ok(one.to_owned()),
+        (Some(ca), None) => Ok(ca.fingerprint.clone()),
         (None, _) => bail!("no trusted authority has this fingerprint"),
         (Some(_), Some(_)) => bail!("several authorities begin so: give more of the fingerprint"),
     }
@@ -218,7 +212,11 @@ mod tests {
 
     #[test]
     fn ca_is_found_by_fingerprint_prefix() {
-        let all = json!([{ "fingerprint": "AA:01" }, { "fingerprint": "AA:02" }]);
+        let all = ["AA:01", "AA:02"].map(|fingerprint| TrustedAuthorityView {
+            subject: String::new(),
+            fingerprint: fingerprint.to_owned(),
+            ends: 0,
+        });
         assert_eq!(find_fingerprint_by_prefix(&all, "aa:01").unwrap(), "AA:01");
         assert_eq!(find_fingerprint_by_prefix(&all, "AA:0").ok(), None);
         assert_eq!(find_fingerprint_by_prefix(&all, "AA:02…").unwrap(), "AA:02");

@@ -7,28 +7,27 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use hyper::Method;
-use serde_json::{Value, json};
-
-use super::{
-    CliSession,
-    output::Column,
-    sharing::{shared_with, text},
+use posthouse_api_types::{
+    CalendarImport, CalendarList, CalendarView, OthersCalendarView, PublicationInput,
+    PublicationView,
 };
+use serde_json::json;
 
-const OWN_COLUMNS: &[Column] = &[
-    ("ID", "id"),
-    ("KIND", "kind"),
-    ("NAME", "name"),
-    ("ENTRIES", "objects"),
-    ("SHARED WITH", "shared_with"),
+use super::{CliSession, output::TableColumn, sharing::shared_with};
+
+const OWN_COLUMNS: &[TableColumn<CalendarView>] = &[
+    ("ID", |calendar| json!(calendar.id)),
+    ("KIND", |calendar| json!(calendar.kind)),
+    ("NAME", |calendar| json!(calendar.name)),
+    ("ENTRIES", |calendar| json!(calendar.objects)),
+    ("SHARED WITH", |calendar| json!(shared_with(&calendar.shares))),
 ];
-const SHARED_COLUMNS: &[Column] = &[
-    ("OF", "of"),
-    ("KIND", "kind"),
-    ("NAME", "name"),
-    ("ENTRIES", "objects"),
-    ("ACCESS", "access"),
+const SHARED_COLUMNS: &[TableColumn<OthersCalendarView>] = &[
+    ("OF", |calendar| json!(calendar.owner.mail)),
+    ("KIND", |calendar| json!(calendar.kind)),
+    ("NAME", |calendar| json!(calendar.name)),
+    ("ENTRIES", |calendar| json!(calendar.objects)),
+    ("ACCESS", |calendar| json!(calendar.access)),
 ];
 
 /// Selects a calendar or an address book.
@@ -87,14 +86,11 @@ Examples:
 /// Returns the API path of the selected calendar.
 async fn calendar_path(session: &CliSession, which: &CalendarSelector) -> Result<String> {
     let home = format!("users/{}/calendars", session.id("users", &which.user).await?);
-    let all = session.get(&home).await?;
-    let all = all["items"].as_array().cloned().unwrap_or_default();
+    let mut found = session.get_as::<CalendarList>(&home).await?.body.items;
     let wanted = which.calendar.to_lowercase();
-    let is_match =
-        |one: &Value| text(&one["id"]) == wanted || text(&one["name"]).to_lowercase() == wanted;
-    let mut found: Vec<Value> = all.into_iter().filter(is_match).collect();
+    found.retain(|one| one.id == wanted || one.name.to_lowercase() == wanted);
     match (found.pop(), found.len()) {
-        (Some(one), 0) => Ok(format!("{home}/{}", text(&one["id"]))),
+        (Some(one), 0) => Ok(format!("{home}/{}", one.id)),
         (None, _) => bail!(
             "{} has no calendar or address book {}: see posthouse calendar list {}",
             which.user,
@@ -107,23 +103,17 @@ async fn calendar_path(session: &CliSession, which: &CalendarSelector) -> Result
 
 async fn list(session: &CliSession, user: &str) -> Result<()> {
     let path = format!("users/{}/calendars", session.id("users", user).await?);
-    let mut found = session.get(&path).await?;
+    let found = session.get_as::<CalendarList>(&path).await?;
+    session.print_rows(&found.json, &found.items, None, OWN_COLUMNS)?;
     if session.json {
-        return session.print_object(&found);
+        return Ok(());
     }
-    for one in found["items"].as_array_mut().into_iter().flatten() {
-        one["shared_with"] = json!(shared_with(&one["shares"]));
-    }
-    session.print_list(&found["items"], OWN_COLUMNS)?;
-    for one in found["others"].as_array_mut().into_iter().flatten() {
-        one["of"] = one["owner"]["mail"].clone();
-    }
-    if found["others"].as_array().is_some_and(|others| !others.is_empty()) {
+    if !found.others.is_empty() {
         say!("\nOf others:");
-        session.print_list(&found["others"], SHARED_COLUMNS)?;
+        session.print_rows(&found.json, &found.others, None, SHARED_COLUMNS)?;
     }
-    for owner in found["silent"].as_array().into_iter().flatten() {
-        say!("What {} shares cannot be shown at the moment.", text(&owner["mail"]));
+    for owner in &found.silent {
+        say!("What {} shares cannot be shown at the moment.", owner.mail);
     }
     say!("\nAddresses for programs: posthouse calendar list {user} --json");
     Ok(())
@@ -133,35 +123,24 @@ async fn import(session: &CliSession, which: &CalendarSelector, file: &Path) -> 
     let content =
         std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
     let path = calendar_path(session, which).await?;
-    let path = format!("{path}/import");
-    let kind = "application/octet-stream";
-    let response = session.client.send(Method::POST, &path, kind, content).await?;
-    let found: Value =
-        serde_json::from_slice(&response).context("the node's answer is not JSON")?;
-    session.print_success(&describe_import(&found), &found)
+    let report = session.upload_as::<CalendarImport>(&format!("{path}/import"), content).await?;
+    session.print_success(&describe_import(&report), &report.json)
 }
 
 /// Summarises the result of an import.
-fn describe_import(found: &Value) -> String {
-    let number = |key: &str| found[key].as_u64().unwrap_or(0);
+fn describe_import(report: &CalendarImport) -> String {
+    let CalendarImport { new, changed, same, refused, reasons, left } = report;
     let mut lines = vec![format!(
-        "{} new, {} changed, {} stayed as they were, {} not taken.",
-        number("new"),
-        number("changed"),
-        number("same"),
-        number("refused")
+        "{new} new, {changed} changed, {same} stayed as they were, {refused} not taken."
     )];
-    let reasons = found["reasons"].as_array().cloned().unwrap_or_default();
     lines.extend(reasons.iter().map(|reason| {
-        let what = text(&reason["what"]);
-        let what = if what.is_empty() { "(without a name)".to_owned() } else { what };
-        format!("  {what}: {}", text(&reason["why"]))
+        let what = if reason.what.is_empty() { "(without a name)" } else { &reason.what };
+        format!("  {what}: {}", reason.why)
     }));
-    if number("refused") > reasons.len() as u64 {
+    if *refused > reasons.len() {
         lines.push("  …".to_owned());
     }
-    if number("left") > 0 {
-        let left = number("left");
+    if *left > 0 {
         lines.push(format!("There was no time for {left} of them: import the file again."));
     }
     lines.join("\n")
@@ -172,8 +151,9 @@ pub(super) async fn calendar(session: &CliSession, command: CalendarCommand) -> 
         CalendarCommand::List { user } => list(session, &user).await,
         CalendarCommand::Publish { which, busy_only } => {
             let path = format!("{}/publication", calendar_path(session, &which).await?);
-            let published = session.put(&path, &json!({ "busy_only": busy_only })).await?;
-            session.print_success(&text(&published["address"]), &published)
+            let published =
+                session.put_as::<PublicationView>(&path, &PublicationInput { busy_only }).await?;
+            session.print_success(published.address.as_deref().unwrap_or_default(), &published.json)
         }
         CalendarCommand::Withdraw { which } => {
             let gone = session
@@ -207,7 +187,7 @@ mod tests {
             "new": 2, "changed": 1, "same": 0, "refused": 2, "left": 5,
             "reasons": [{ "what": "", "why": "it is too large" }],
         });
-        let lines = describe_import(&found);
+        let lines = describe_import(&serde_json::from_value(found).unwrap());
         let lines: Vec<&str> = lines.lines().collect();
         assert_eq!(lines[0], "2 new, 1 changed, 0 stayed as they were, 2 not taken.");
         assert_eq!(lines[1..3], ["  (without a name): it is too large", "  …"]);

@@ -71,3 +71,26 @@ impl CliSession {
         ApiResponse::parse(self.put(path, body).await?)
     }
 }
+
+impl CliSession {
+    /// Use an `Option` for `T` if the response can be empty.
+    pub(super) async fn delete_as<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<ApiResponse<T>> {
+        ApiResponse::parse(self.delete(path).await?)
+    }
+
+    /// Posts the contents of a file.
+    pub(super) async fn upload_as<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        file: Vec<u8>,
+    ) -> Result<ApiResponse<T>> {
+        let response =
+            self.client.send(Method::POST, path, "application/octet-stream", file).await?;
+        ApiResponse::parse(
+            serde_json::from_slice(&response).context("the node's answer is not JSON")?,
+        )
+    }
+}

@@ -7,9 +7,10 @@ use clap::Subcommand;
 use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
-    CliSession, accounts, appearance, archive, calendars, certificate, cluster, contacts,
-    directory, export, mail, migration, named, recover, recoverable_items, relay, resources,
-    retained_mailboxes, retention, selfcheck, setup_notice, sharing, stores, system, user_import,
+    CliSession, aliases, appearance, archive, calendars, certificate, cluster, contacts, directory,
+    domains, export, groups, mail, migration, named, recover, recoverable_items, relay, resources,
+    retained_mailboxes, retention, selfcheck, setup_notice, sharing, stores, system, templates,
+    users,
 };
 
 // The binary flattens these into its own commands, where a doc comment would become its help text.
@@ -21,10 +22,10 @@ pub enum ApiCommand {
     Check,
     /// Manage domains.
     #[command(subcommand)]
-    Domain(accounts::DomainCommand),
+    Domain(domains::DomainCommand),
     /// Manage users.
     #[command(subcommand)]
-    User(accounts::UserCommand),
+    User(users::UserCommand),
     /// Open, transfer or erase the retained mailboxes of removed users.
     #[command(subcommand)]
     Kept(retained_mailboxes::RetainedMailboxCommand),
@@ -36,13 +37,13 @@ pub enum ApiCommand {
     Export(export::ExportCommand),
     /// Manage templates for new users.
     #[command(subcommand)]
-    Template(user_import::TemplateCommand),
+    Template(templates::TemplateCommand),
     /// Manage groups.
     #[command(subcommand)]
-    Group(accounts::GroupCommand),
+    Group(groups::GroupCommand),
     /// Manage aliases.
     #[command(subcommand)]
-    Alias(accounts::AliasCommand),
+    Alias(aliases::AliasCommand),
     /// Manage external contacts in the address book.
     #[command(subcommand)]
     Contact(contacts::ContactCommand),
@@ -157,14 +158,14 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
             None => system::status(&session()?).await,
         },
         ApiCommand::Check => selfcheck::check(&session()?, data).await,
-        ApiCommand::Domain(command) => accounts::domain(&session()?, command).await,
-        ApiCommand::User(command) => accounts::user(&session()?, command).await,
+        ApiCommand::Domain(command) => domains::domain(&session()?, command).await,
+        ApiCommand::User(command) => users::user(&session()?, command).await,
         ApiCommand::Kept(command) => retained_mailboxes::run(&session()?, command).await,
         ApiCommand::Keeping(command) => retention::run_command(&session()?, command).await,
         ApiCommand::Export(command) => export::export(&session()?, command).await,
-        ApiCommand::Template(command) => user_import::template(&session()?, command).await,
-        ApiCommand::Group(command) => accounts::group(&session()?, command).await,
-        ApiCommand::Alias(command) => accounts::alias(&session()?, command).await,
+        ApiCommand::Template(command) => templates::template(&session()?, command).await,
+        ApiCommand::Group(command) => groups::group(&session()?, command).await,
+        ApiCommand::Alias(command) => aliases::alias(&session()?, command).await,
         ApiCommand::Contact(command) => contacts::contact(&session()?, command).await,
         ApiCommand::Calendar(command) => calendars::calendar(&session()?, command).await,
         ApiCommand::Bin(command) => recoverable_items::run(&session()?, command).await,

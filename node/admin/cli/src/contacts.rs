@@ -2,20 +2,21 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use posthouse_api_types::{AccountInput, ContactInput, ContactPage, ContactView, PersonView};
 use serde_json::json;
 
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
-    output::Column,
+    output::TableColumn,
 };
 
-const CONTACTS: &[Column] = &[
-    ("NAME", "name"),
-    ("DISPLAY NAME", "display_name"),
-    ("MAIL", "mail"),
-    ("PHONE", "person.phone"),
-    ("COMPANY", "person.company"),
+const CONTACTS: &[TableColumn<ContactView>] = &[
+    ("NAME", |contact| json!(contact.account.name)),
+    ("DISPLAY NAME", |contact| json!(contact.account.display_name)),
+    ("MAIL", |contact| json!(contact.account.mail)),
+    ("PHONE", |contact| json!(contact.person.phone)),
+    ("COMPANY", |contact| json!(contact.person.company)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -52,17 +53,24 @@ Example:
 
 pub(super) async fn contact(session: &CliSession, command: ContactCommand) -> Result<()> {
     match command {
-        ContactCommand::List(list) => session.list("contacts", &list, CONTACTS).await,
+        ContactCommand::List(list) => {
+            let page = session.get_as::<ContactPage>(&list.list_path("contacts")).await?;
+            session.print_rows(&page.json, &page.items, Some(page.total), CONTACTS)
+        }
         ContactCommand::Show { name } => {
             session.print_object(&session.find("contacts", &name).await?)
         }
         ContactCommand::Add { name, address, display_name } => {
-            let body =
-                json!({ "name": name, "addresses": [address], "display_name": display_name });
+            let account = AccountInput {
+                addresses: vec![address],
+                display_name,
+                ..AccountInput::named(&name)
+            };
+            let body = ContactInput { account, person: PersonView::default() };
             let created = session.post("contacts", &body).await?;
             session.print_success(&format!("The contact {name} was added."), &created)
         }
         ContactCommand::Set(change) => session.set("contacts", &change).await,
-        ContactCommand::Remove { name } => session.remove("contacts", &name, "").await,
+        ContactCommand::Remove { name } => session.remove("contacts", &name).await,
     }
 }

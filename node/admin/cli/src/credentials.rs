@@ -2,7 +2,11 @@
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
+use posthouse_api_types::{
+    AccessRuleInput, AccessRuleView, AppPasswordInput, CredentialsView, NewAppPassword, UnlockInput,
+};
 use serde_json::{Value, json};
+use uuid::Uuid;
 
 use super::{CliSession, accounts::set_fields, output::sanitize_char};
 
@@ -126,15 +130,26 @@ pub enum AccessCommand {
     },
 }
 
-/// Returns the id of the only list item that has this name or id.
-fn find_id(list: &Value, name: &str) -> Result<String> {
-    let is_match = |one: &&Value| one["name"] == name || one["id"] == name;
-    let mut found = list.as_array().into_iter().flatten().filter(is_match);
+/// Returns the only item that has this name or id. `key` selects the id and the name of an item.
+fn find_named<T>(items: Vec<T>, name: &str, key: fn(&T) -> (Uuid, &str)) -> Result<T> {
+    let mut found = items.into_iter().filter(|item| {
+        let (id, own_name) = key(item);
+        own_name == name || id.to_string() == name
+    });
     match (found.next(), found.next()) {
-        (Some(one), None) => Ok(one["id"].as_str().unwrap_or_default().to_owned()),
+        (Some(item), None) => Ok(item),
         (None, _) => bail!("there is no {name:?}"),
         (Some(_), Some(_)) => bail!("there are several {name:?}; use the id"),
     }
+}
+
+async fn find_rule(session: &CliSession, name: &str) -> Result<AccessRuleView> {
+    let rules = session.get_as::<Vec<AccessRuleView>>("access-rules").await?.body;
+    find_named(rules, name, |rule| (rule.id, &rule.name))
+}
+
+async fn credentials_of(session: &CliSession, user_id: &str) -> Result<CredentialsView> {
+    Ok(session.get_as(&format!("users/{user_id}/credentials")).await?.body)
 }
 
 pub(super) async fn credentials(session: &CliSession, command: CredentialCommand) -> Result<()> {
@@ -142,7 +157,7 @@ pub(super) async fn credentials(session: &CliSession, command: CredentialCommand
         CredentialCommand::AppPassword(command) => app_password(session, command).await,
         CredentialCommand::Totp(command) => totp(session, command).await,
         CredentialCommand::Unlock { name } => {
-            session.post("unlock", &json!({"name": name})).await?;
+            session.post("unlock", &UnlockInput { name: name.clone() }).await?;
             session.print_success(&format!("{name} is not locked out."), &Value::Null)
         }
         CredentialCommand::SignOut { user } => {
@@ -158,21 +173,21 @@ async fn app_password(session: &CliSession, command: AppPasswordCommand) -> Resu
     match command {
         AppPasswordCommand::List { user } => {
             let id = session.id("users", &user).await?;
-            let all = session.get(&format!("users/{id}/credentials")).await?;
-            session.print_object(&all["app_passwords"])
+            let all = credentials_of(session, &id).await?;
+            session.print_object(&json!(all.app_passwords))
         }
         AppPasswordCommand::Add { user, name, services } => {
             let id = session.id("users", &user).await?;
-            let body = json!({"name": name, "services": services});
-            let created = session.post(&format!("users/{id}/app-passwords"), &body).await?;
-            let password = created["password"].as_str().unwrap_or_default();
-            let password: String = password.chars().map(sanitize_char).collect();
-            session.print_success(&format!("{password}\nIt is shown this once."), &created)
+            let body = AppPasswordInput { name, services };
+            let path = format!("users/{id}/app-passwords");
+            let created = session.post_as::<NewAppPassword>(&path, &body).await?;
+            let password: String = created.password.chars().map(sanitize_char).collect();
+            session.print_success(&format!("{password}\nIt is shown this once."), &created.json)
         }
         AppPasswordCommand::Revoke { user, name } => {
             let id = session.id("users", &user).await?;
-            let all = session.get(&format!("users/{id}/credentials")).await?;
-            let credential = find_id(&all["app_passwords"], &name)?;
+            let all = credentials_of(session, &id).await?;
+            let credential = find_named(all.app_passwords, &name, |one| (one.id, &one.name))?.id;
             session.delete(&format!("users/{id}/app-passwords/{credential}")).await?;
             session.print_success(&format!("{name} works no more."), &Value::Null)
         }
@@ -183,8 +198,8 @@ async fn totp(session: &CliSession, command: TotpCommand) -> Result<()> {
     match command {
         TotpCommand::Status { user } => {
             let id = session.id("users", &user).await?;
-            let all = session.get(&format!("users/{id}/credentials")).await?;
-            let state = json!({"totp": all["totp"], "recovery_codes": all["recovery_codes"]});
+            let all = credentials_of(session, &id).await?;
+            let state = json!({"totp": all.totp, "recovery_codes": all.recovery_codes});
             session.print_object(&state)
         }
         TotpCommand::Off { user } => {
@@ -199,26 +214,20 @@ async fn access(session: &CliSession, command: AccessCommand) -> Result<()> {
     match command {
         AccessCommand::List => session.print_object(&session.get("access-rules").await?),
         AccessCommand::Add { name, services, group, networks } => {
-            let group = match group {
-                Some(group) => Some(session.id("groups", &group).await?),
-                None => None,
-            };
-            let body =
-                json!({"name": name, "services": services, "group": group, "networks": networks});
+            let group = session.optional_uuid("groups", group.as_deref()).await?;
+            let body = AccessRuleInput { name, services, group, networks, disabled: false };
             let created = session.post("access-rules", &body).await?;
             session.print_success("The rule holds on all nodes.", &created)
         }
         AccessCommand::Set { name, fields } => {
-            let rules = session.get("access-rules").await?;
-            let id = find_id(&rules, &name)?;
-            let rule = rules.as_array().into_iter().flatten().find(|rule| rule["id"] == id);
-            let mut rule = rule.cloned().unwrap_or_default();
+            let rule = find_rule(session, &name).await?;
+            let (id, mut rule) = (rule.id, json!(rule));
             set_fields(&mut rule, &fields)?;
             let created = session.put(&format!("access-rules/{id}"), &rule).await?;
             session.print_success("The rule is changed on all nodes.", &created)
         }
         AccessCommand::Remove { name } => {
-            let id = find_id(&session.get("access-rules").await?, &name)?;
+            let id = find_rule(session, &name).await?.id;
             session.delete(&format!("access-rules/{id}")).await?;
             session.print_success("The rule is removed.", &Value::Null)
         }

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use serde_json::{Value, json};
+use posthouse_api_types::{LeaverChoice, LeaverMailInput, LeaverMailView};
 
 use super::CliSession;
 
@@ -17,6 +17,17 @@ enum LeaverMailAction {
     Forward,
     /// Reject the mail.
     Reject,
+}
+
+impl From<LeaverMailAction> for LeaverChoice {
+    fn from(action: LeaverMailAction) -> Self {
+        match action {
+            LeaverMailAction::Domain => Self::Domain,
+            LeaverMailAction::Keep => Self::Keep,
+            LeaverMailAction::Forward => Self::Forward,
+            LeaverMailAction::Reject => Self::Reject,
+        }
+    }
 }
 
 #[derive(Debug, Args)]
@@ -41,18 +52,14 @@ pub(super) async fn mail(
     outside: Option<bool>,
 ) -> Result<()> {
     let path = format!("{kind}/{}/leaver-mail", session.id(kind, name).await?);
-    let before = session.get(&path).await?;
-    let mail = match arguments.mail {
-        None if outside.is_none() => return session.print_object(&before),
-        None => before,
-        Some(choice) => {
-            let choice = choice.to_possible_value().map(|value| value.get_name().to_owned());
-            json!({ "mail": choice, "to": arguments.to.unwrap_or_default(), "copy": arguments.copy })
-        }
+    let before = session.get_as::<LeaverMailView>(&path).await?;
+    let (mail, to, copy) = match arguments.mail {
+        None if outside.is_none() => return session.print_object(&before.json),
+        None => (before.mail, before.to.clone(), before.copy),
+        Some(action) => (action.into(), arguments.to.unwrap_or_default(), arguments.copy),
     };
-    let body =
-        json!({ "mail": mail["mail"], "to": mail["to"], "copy": mail["copy"], "outside": outside });
-    let policy = session.put(&path, &body).await?;
-    let text = policy.get("holds").and_then(Value::as_str).unwrap_or_default();
-    session.print_success(&format!("Mail for those who left, {name}: {text}."), &policy)
+    let input = LeaverMailInput { mail, to, copy, outside };
+    let policy = session.put_as::<LeaverMailView>(&path, &input).await?;
+    session
+        .print_success(&format!("Mail for those who left, {name}: {}.", policy.holds), &policy.json)
 }

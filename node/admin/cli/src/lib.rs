@@ -20,6 +20,7 @@ macro_rules! say {
 }
 
 mod accounts;
+mod aliases;
 mod appearance;
 mod archive;
 mod authentication;
@@ -35,12 +36,16 @@ mod command;
 mod contacts;
 mod credentials;
 mod directory;
+mod domains;
 mod export;
+mod groups;
 mod leavers;
+mod lookup;
 mod mail;
 mod migration;
 mod named;
 mod output;
+mod passwords;
 mod recover;
 mod recoverable_items;
 mod relay;
@@ -52,9 +57,11 @@ mod setup_notice;
 mod sharing;
 mod stores;
 mod system;
+mod templates;
 mod updates;
 mod user_import;
 mod user_removal;
+mod users;
 
 use std::path::Path;
 

@@ -2,36 +2,44 @@
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use hyper::Method;
 use jiff::{Span, Timestamp, ZonedDateTime, civil::DateTime, tz::TimeZone};
+use posthouse_api_types::{
+    ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView, MailboxAuditList,
+    RecoverableFolderList, RecoverableFolderView, RecoverableItemList, RecoverableItemView,
+    RecoveryResultView,
+};
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 
-use super::{CliSession, output::Column, sharing::text, system::format_timestamp};
+use super::{
+    CliSession, format_utc,
+    output::{TableColumn, sanitize_char},
+};
 
-const ITEMS: &[Column] = &[
-    ("ID", "id"),
-    ("DELETED", "time"),
-    ("BY", "deleted_by"),
-    ("FOLDER", "title"),
-    ("SENDER", "sender"),
-    ("SUBJECT", "subject"),
+const ITEMS: &[TableColumn<RecoverableItemView>] = &[
+    ("ID", |item| json!(item.id)),
+    ("DELETED", |item| json!(format_utc(item.deleted))),
+    ("BY", |item| json!(item.deleted_by)),
+    ("FOLDER", |item| json!(item.folder.title)),
+    ("SENDER", |item| json!(item.sender)),
+    ("SUBJECT", |item| json!(item.subject)),
 ];
-const FOLDERS: &[Column] = &[
-    ("FOLDER", "title"),
-    ("KIND", "kind"),
-    ("ITEMS", "items"),
-    ("LAST DELETED", "time"),
-    ("FOLDER DELETED", "gone"),
+const FOLDERS: &[TableColumn<RecoverableFolderView>] = &[
+    ("FOLDER", |row| json!(row.folder.title)),
+    ("KIND", |row| json!(row.folder.kind)),
+    ("ITEMS", |row| json!(row.items)),
+    ("LAST DELETED", |row| json!(format_utc(row.deleted))),
+    ("FOLDER DELETED", |row| json!(row.folder.gone)),
 ];
-const AUDIT_COLUMNS: &[Column] = &[
-    ("WHEN", "time"),
-    ("WHO", "who"),
-    ("CLIENT", "client"),
-    ("ACTION", "action"),
-    ("FROM", "from"),
-    ("TO", "to"),
-    ("WHAT", "what"),
+const AUDIT_COLUMNS: &[TableColumn<MailboxAuditEntryView>] = &[
+    ("WHEN", |entry| json!(format_utc(entry.at))),
+    ("WHO", |entry| json!(entry.who)),
+    ("CLIENT", |entry| json!(format_client(entry))),
+    ("ACTION", |entry| json!(entry.action)),
+    ("FROM", |entry| json!(entry.from)),
+    ("TO", |entry| json!(entry.to)),
+    ("WHAT", |entry| json!(format_affected_items(entry))),
 ];
 
 /// Filters a list.
@@ -139,13 +147,47 @@ async fn user_path(session: &CliSession, user: &str) -> Result<String> {
     }
 }
 
+/// A list that the API returns in pages.
+trait PagedList: DeserializeOwned {
+    type Item;
+
+    fn items(&mut self) -> &mut Vec<Self::Item>;
+
+    /// Returns the `after` parameter for the next page, if there is one.
+    fn cursor(&self) -> Option<String>;
+}
+
+impl PagedList for RecoverableItemList {
+    type Item = RecoverableItemView;
+
+    fn items(&mut self) -> &mut Vec<Self::Item> {
+        &mut self.items
+    }
+
+    fn cursor(&self) -> Option<String> {
+        self.next.clone()
+    }
+}
+
+impl PagedList for MailboxAuditList {
+    type Item = MailboxAuditEntryView;
+
+    fn items(&mut self) -> &mut Vec<Self::Item> {
+        &mut self.items
+    }
+
+    fn cursor(&self) -> Option<String> {
+        self.next.map(|next| next.to_string())
+    }
+}
+
 /// Fetches pages until the limit is reached. Returns the last page, with the items of all pages.
-async fn fetch_all_pages(
+async fn fetch_all_pages<L: PagedList>(
     session: &CliSession,
     filter: &ListFilter,
     what: &str,
     more: &str,
-) -> Result<Value> {
+) -> Result<L> {
     let search = percent::encode(filter.search.as_deref().unwrap_or_default());
     let mut path =
         format!("{}/{what}?search={search}{more}", user_path(session, &filter.user).await?);
@@ -153,56 +195,41 @@ async fn fetch_all_pages(
     let (mut items, mut after) = (Vec::new(), String::new());
     loop {
         let limit = filter.limit.saturating_sub(items.len()).min(1000);
-        let mut page = session.get(&format!("{path}&limit={limit}{after}")).await?;
-        items.extend(page["items"].as_array().into_iter().flatten().cloned());
-        after = match &page["next"] {
-            Value::String(next) if items.len() < filter.limit => format!("&after={next}"),
-            Value::Number(next) if items.len() < filter.limit => format!("&after={next}"),
-            _ => {
-                page["items"] = items.into();
-                return Ok(page);
-            }
+        let mut page = session.get_as::<L>(&format!("{path}&limit={limit}{after}")).await?.body;
+        items.append(page.items());
+        let Some(next) = page.cursor().filter(|_| items.len() < filter.limit) else {
+            *page.items() = items;
+            return Ok(page);
         };
+        after = format!("&after={next}");
     }
 }
 
-/// Prints a list. `format_row` adds the columns that appear only in the table.
-fn print(
-    session: &CliSession,
-    mut list: Value,
-    columns: &[Column],
-    format_row: fn(&mut Value),
-) -> Result<()> {
+/// Prints the notes below a table. `recovery_days` is how long the domain keeps deleted items.
+fn print_notes(session: &CliSession, has_more: bool, recovery_days: Option<u32>) {
     if session.json {
-        return session.print_object(&list);
+        return;
     }
-    list["items"].as_array_mut().into_iter().flatten().for_each(format_row);
-    session.print_list(&list, columns)?;
-    if !list["next"].is_null() {
+    if has_more {
         say!("There may be more: narrow the search, or raise --limit.");
     }
-    if list["days"] == 0 {
+    if recovery_days == Some(0) {
         say!("The domain keeps nothing that is deleted.");
     }
-    Ok(())
 }
 
-fn format_deleted_row(line: &mut Value) {
-    line["time"] = format_timestamp(&line["deleted"]).into();
-    for key in ["title", "kind", "gone"] {
-        line[key] = line["folder"][key].clone();
-    }
+fn format_client(entry: &MailboxAuditEntryView) -> String {
+    let parts = [&entry.protocol, &entry.program, &entry.address];
+    parts.iter().flat_map(|part| part.split_whitespace()).collect::<Vec<_>>().join(" ")
 }
 
-fn format_audit_row(line: &mut Value) {
-    line["time"] = format_timestamp(&line["at"]).into();
-    let client = ["protocol", "program", "address"].map(|key| text(&line[key]));
-    line["client"] = client.join(" ").split_whitespace().collect::<Vec<_>>().join(" ").into();
-    line["what"] = match line["action"].as_str() {
-        Some("folder_moved" | "folder_deleted" | "erased") => format!("{} items", line["items"]),
-        _ => format!("{}: {}", text(&line["sender"]), text(&line["subject"])),
+fn format_affected_items(entry: &MailboxAuditEntryView) -> String {
+    match entry.action {
+        MailboxAuditAction::FolderMoved
+        | MailboxAuditAction::FolderDeleted
+        | MailboxAuditAction::Erased => format!("{} items", entry.items),
+        _ => format!("{}: {}", entry.sender, entry.subject),
     }
-    .into();
 }
 
 /// Repeats the request until no items remain. Completed batches persist, so running the command
@@ -212,40 +239,43 @@ async fn run_in_batches(
     what: &str,
     choice: ItemSelection,
     to: Option<String>,
-) -> Result<Value> {
+) -> Result<RecoveryResultView> {
     let ItemSelection { user, ids, folder, since, all } = choice;
     let path = format!("{}/bin/{what}", user_path(session, &user).await?);
-    let ids = Some(ids).filter(|ids| !ids.is_empty());
-    let body = json!({"items": ids, "folder": folder, "since": since, "all": all, "to": to});
+    let body = ItemSelectionInput {
+        items: Some(ids).filter(|ids| !ids.is_empty()),
+        folder,
+        since,
+        all,
+        to,
+    };
     let (mut items, mut folders) = (0, Vec::new());
     loop {
-        let mut outcome = session.client.call(Method::POST, &path, Some(&body)).await?;
-        items += outcome["items"].as_u64().unwrap_or(0);
-        for folder in outcome["folders"].as_array().into_iter().flatten() {
-            if !folders.contains(folder) {
-                folders.push(folder.clone());
+        let batch = session.post_as::<RecoveryResultView>(&path, &body).await?.body;
+        items += batch.items;
+        for folder in batch.folders {
+            if !folders.contains(&folder) {
+                folders.push(folder);
             }
         }
-        if outcome["more"] != true {
-            (outcome["items"], outcome["folders"]) = (items.into(), folders.into());
-            return Ok(outcome);
+        if !batch.more {
+            return Ok(RecoveryResultView { items, folders, ..batch });
         }
         eprintln!("{items} so far");
     }
 }
 
-fn describe_recovery(outcome: &Value) -> String {
-    let folders: Vec<_> = outcome["folders"].as_array().into_iter().flatten().map(text).collect();
-    let mut message = match outcome["items"].as_u64().unwrap_or(0) {
+fn describe_recovery(outcome: &RecoveryResultView) -> String {
+    let mut message = match outcome.items {
         0 => "Nothing came back: see what the bin has with posthouse bin list.".to_owned(),
-        items => format!("{items} came back, into: {}.", folders.join(", ")),
+        items => format!("{items} came back, into: {}.", outcome.folders.join(", ")),
     };
-    if let Some(left @ 1..) = outcome["in_the_way"].as_u64() {
+    if let left @ 1.. = outcome.in_the_way {
         message += &format!(
             " {left} stay in the bin, as their folder has another version by now: name another calendar or address book with --to."
         );
     }
-    message.chars().map(super::output::sanitize_char).collect()
+    message.chars().map(sanitize_char).collect()
 }
 
 pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) -> Result<()> {
@@ -253,33 +283,35 @@ pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) 
         RecoverableItemsCommand::List { looking, folder, replaced } => {
             let mut more = format!("&replaced={replaced}");
             more.extend(folder.map(|folder| format!("&folder={}", percent::encode(&folder))));
-            print(
-                session,
-                fetch_all_pages(session, &looking, "bin", &more).await?,
-                ITEMS,
-                format_deleted_row,
-            )
+            let list: RecoverableItemList =
+                fetch_all_pages(session, &looking, "bin", &more).await?;
+            session.print_rows(&json!(list), &list.items, None, ITEMS)?;
+            print_notes(session, list.next.is_some(), Some(list.days));
+            Ok(())
         }
         RecoverableItemsCommand::Folders { user } => {
             let path = format!("{}/bin/folders", user_path(session, &user).await?);
-            print(session, session.get(&path).await?, FOLDERS, format_deleted_row)
+            let list = session.get_as::<RecoverableFolderList>(&path).await?;
+            session.print_rows(&list.json, &list.items, None, FOLDERS)?;
+            print_notes(session, false, Some(list.days));
+            Ok(())
         }
-        RecoverableItemsCommand::Trail { looking } => print(
-            session,
-            fetch_all_pages(session, &looking, "trail", "").await?,
-            AUDIT_COLUMNS,
-            format_audit_row,
-        ),
+        RecoverableItemsCommand::Trail { looking } => {
+            let list: MailboxAuditList = fetch_all_pages(session, &looking, "trail", "").await?;
+            session.print_rows(&json!(list), &list.items, None, AUDIT_COLUMNS)?;
+            print_notes(session, list.next.is_some(), None);
+            Ok(())
+        }
         RecoverableItemsCommand::Recover { choice, to } => {
             let outcome = run_in_batches(session, "recover", choice, to).await?;
-            session.print_success(&describe_recovery(&outcome), &outcome)
+            session.print_success(&describe_recovery(&outcome), &json!(outcome))
         }
         RecoverableItemsCommand::Erase { yes: false, .. } => {
             bail!("what is erased cannot be got back: add --yes if that is meant")
         }
         RecoverableItemsCommand::Erase { choice, .. } => {
             let outcome = run_in_batches(session, "erase", choice, None).await?;
-            session.print_success(&format!("{} erased for good.", outcome["items"]), &outcome)
+            session.print_success(&format!("{} erased for good.", outcome.items), &json!(outcome))
         }
     }
 }

@@ -1,22 +1,23 @@
 //! `posthouse resource`: rooms and equipment.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Subcommand;
+use posthouse_api_types::{AccountInput, ManagersInput, ResourceInput, ResourcePage, ResourceView};
 use serde_json::json;
 
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
-    output::Column,
+    output::TableColumn,
 };
 
-const RESOURCES: &[Column] = &[
-    ("RESOURCE", "name"),
-    ("DISPLAY NAME", "display_name"),
-    ("ADDRESS", "mail"),
-    ("PLACE", "place"),
-    ("CAPACITY", "capacity"),
-    ("MANAGERS", "manager_names"),
+const RESOURCES: &[TableColumn<ResourceView>] = &[
+    ("RESOURCE", |resource| json!(resource.account.name)),
+    ("DISPLAY NAME", |resource| json!(resource.account.display_name)),
+    ("ADDRESS", |resource| json!(resource.account.mail)),
+    ("PLACE", |resource| json!(resource.place)),
+    ("CAPACITY", |resource| json!(resource.capacity)),
+    ("MANAGERS", |resource| json!(resource.manager_names)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -85,7 +86,10 @@ Example:
 
 pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> Result<()> {
     match command {
-        ResourceCommand::List(list) => session.list("resources", &list, RESOURCES).await,
+        ResourceCommand::List(list) => {
+            let page = session.get_as::<ResourcePage>(&list.list_path("resources")).await?;
+            session.print_rows(&page.json, &page.items, Some(page.total), RESOURCES)
+        }
         ResourceCommand::Show { name } => {
             session.print_object(&session.find("resources", &name).await?)
         }
@@ -98,32 +102,33 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
             capacity,
             place,
         } => {
-            let addresses: Vec<_> = address.into_iter().collect();
-            let managers = session.member_ids(&managers).await?;
-            let body = json!({
-                "name": name, "display_name": display_name, "addresses": addresses, "room": !equipment,
-                "capacity": capacity, "place": place, "managers": managers,
-            });
+            let addresses = address.into_iter().collect();
+            let body = ResourceInput {
+                account: AccountInput { display_name, addresses, ..AccountInput::named(&name) },
+                room: !equipment,
+                capacity,
+                place,
+                managers: Some(session.member_ids(&managers).await?),
+                ..ResourceInput::default()
+            };
             let created = session.post("resources", &body).await?;
             session.print_success(&format!("{name} was added."), &created)
         }
         ResourceCommand::Set(change) => session.set("resources", &change).await,
-        ResourceCommand::Remove { name } => session.remove("resources", &name, "").await,
+        ResourceCommand::Remove { name } => session.remove("resources", &name).await,
         ResourceCommand::Bookers { name, bookers } => {
             let ids = session.member_ids(&bookers).await?;
-            let change = |room: &mut serde_json::Value| {
-                (room["open_to_all"], room["bookers"]) = (json!(ids.is_empty()), json!(ids));
-                Ok(())
+            let change = |room: &mut ResourceInput| {
+                (room.open_to_all, room.bookers) = (Some(ids.is_empty()), Some(ids.clone()));
             };
-            let changed = session.edit("resources", &name, change).await?;
+            let changed = session.edit_as("resources", &name, change).await?;
             let who = if ids.is_empty() { "all colleagues".to_owned() } else { bookers.join(", ") };
             session.print_success(&format!("{name} is booked by {who}."), &changed)
         }
         ResourceCommand::Managers { name, managers } => {
-            let found = session.find("resources", &name).await?;
-            let id = found["id"].as_str().context("the answer has no id")?;
-            let managers = session.member_ids(&managers).await?;
-            let body = json!({ "managers": managers });
+            let id = session.id("resources", &name).await?;
+            let body =
+                ManagersInput { managers: session.member_ids(&managers).await?, changed: None };
             let created = session.put(&format!("resources/{id}/managers"), &body).await?;
             session
                 .print_success(&format!("{name} is looked after by {}.", managers.len()), &created)

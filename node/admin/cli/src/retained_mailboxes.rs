@@ -2,30 +2,45 @@
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
+use posthouse_api_types::{
+    AccountInput, MailboxTransferView, RetainedMailboxPage, RetainedMailboxView,
+    TransferTargetInput, UserInput, UserView,
+};
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use posthouse_retention::retained::{
+    RetainedFolder, RetainedMessage, RetainedMessagePage, RetainedMessageSummary,
+};
+use serde_json::json;
 
 use super::{
     CliSession,
-    accounts::{PasswordSource, read_password, report_password},
     cluster_status::format_size,
     format_utc,
-    output::{Column, sanitize_char},
+    output::{TableColumn, sanitize_char},
+    passwords::{PasswordSource, read_password, report_password},
 };
 
-const MAILBOXES: &[Column] = &[
-    ("MAILBOX", "mail"),
-    ("REMOVED", "removed"),
-    ("MESSAGES", "messages"),
-    ("SIZE", "bytes"),
-    ("HELD", "held"),
-    ("GOES TO", "successor.name"),
-    ("PROBLEM", "successor.problem"),
-    ("ID", "id"),
+const MAILBOXES: &[TableColumn<RetainedMailboxView>] = &[
+    ("MAILBOX", |mailbox| json!(mailbox.mail)),
+    ("REMOVED", |mailbox| json!(mailbox.removed.map(format_utc))),
+    ("MESSAGES", |mailbox| json!(mailbox.messages)),
+    ("SIZE", |mailbox| json!(mailbox.bytes.map(format_size))),
+    ("HELD", |mailbox| json!(mailbox.held)),
+    ("GOES TO", |mailbox| json!(mailbox.successor.as_ref().map(|transfer| &transfer.name))),
+    ("PROBLEM", |mailbox| json!(mailbox.successor.as_ref().map(|transfer| &transfer.problem))),
+    ("ID", |mailbox| json!(mailbox.id)),
 ];
-const FOLDERS: &[Column] = &[("FOLDER", "name"), ("MESSAGES", "messages"), ("SIZE", "bytes")];
-const MESSAGES: &[Column] =
-    &[("NUMBER", "uid"), ("RECEIVED", "received"), ("FROM", "from"), ("SUBJECT", "subject")];
+const FOLDERS: &[TableColumn<RetainedFolder>] = &[
+    ("FOLDER", |folder| json!(folder.name)),
+    ("MESSAGES", |folder| json!(folder.messages)),
+    ("SIZE", |folder| json!(format_size(folder.bytes))),
+];
+const MESSAGES: &[TableColumn<RetainedMessageSummary>] = &[
+    ("NUMBER", |message| json!(message.uid)),
+    ("RECEIVED", |message| json!(format_utc(message.received))),
+    ("FROM", |message| json!(message.from)),
+    ("SUBJECT", |message| json!(message.subject)),
+];
 
 #[derive(Debug, Subcommand)]
 pub enum RetainedMailboxCommand {
@@ -87,40 +102,24 @@ pub enum RetainedMailboxCommand {
     },
 }
 
-fn text(value: &Value, key: &str) -> String {
-    value[key].as_str().unwrap_or_default().chars().map(sanitize_char).collect()
+fn sanitize(text: &str) -> String {
+    text.chars().map(sanitize_char).collect()
 }
 
-async fn find(session: &CliSession, name: &str) -> Result<Value> {
-    let found = session.get(&format!("kept-mailboxes?search={}", percent::encode(name))).await?;
-    let is_match = |one: &&Value| {
-        ["id", "mail", "name"].iter().any(|key| text(one, key).eq_ignore_ascii_case(name))
-    };
-    let mut all = found["items"].as_array().into_iter().flatten().filter(is_match);
+async fn find(session: &CliSession, name: &str) -> Result<RetainedMailboxView> {
+    let path = format!("kept-mailboxes?search={}", percent::encode(name));
+    let page = session.get_as::<RetainedMailboxPage>(&path).await?.body;
+    let mut all = page.items.into_iter().filter(|one| {
+        let id = one.id.to_string();
+        [&id, &one.mail, &one.name].iter().any(|text| sanitize(text).eq_ignore_ascii_case(name))
+    });
     match (all.next(), all.next()) {
-        (Some(only), None) => Ok(only.clone()),
+        (Some(only), None) => Ok(only),
         (None, _) => bail!("no mailbox of {name} is kept: see posthouse kept list"),
         _ => bail!(
             "several mailboxes of {name} are kept: give the id, as posthouse kept list shows it"
         ),
     }
-}
-
-/// Prints a list with human-readable times and sizes.
-fn print(session: &CliSession, mut list: Value, columns: &[Column]) -> Result<()> {
-    let rows = if list.is_array() { &mut list } else { &mut list["items"] };
-    for row in rows.as_array_mut().into_iter().flatten().filter(|_| !session.json) {
-        for (key, format_value) in [
-            ("removed", format_utc as fn(u64) -> String),
-            ("received", format_utc),
-            ("bytes", format_size),
-        ] {
-            if let Some(number) = row[key].as_u64() {
-                row[key] = json!(format_value(number));
-            }
-        }
-    }
-    session.print_list(&list, columns)
 }
 
 async fn open(
@@ -129,25 +128,33 @@ async fn open(
     (folder, number): (Option<String>, Option<u32>),
     query: &str,
 ) -> Result<()> {
-    let path = format!("kept-mailboxes/{}/folders", text(&find(session, name).await?, "id"));
-    let folders = session.get(&path).await?;
-    let Some(folder) = folder else { return print(session, folders, FOLDERS) };
-    let found = folders.as_array().into_iter().flatten().find(|one| one["name"] == *folder);
-    let id = &found
-        .with_context(|| format!("there is no folder {folder}: see posthouse kept open {name}"))?["id"];
-    let Some(number) = number else {
-        return print(session, session.get(&format!("{path}/{id}?{query}")).await?, MESSAGES);
+    let path = format!("kept-mailboxes/{}/folders", find(session, name).await?.id);
+    let folders = session.get_as::<Vec<RetainedFolder>>(&path).await?;
+    let Some(folder) = folder else {
+        return session.print_rows(&folders.json, &folders.body, None, FOLDERS);
     };
-    let message = session.get(&format!("{path}/{id}/{number}")).await?;
-    let mut lines = ["From", "To", "Subject"]
-        .map(|name| format!("{name}: {}", text(&message, &name.to_lowercase())))
+    let found = folders.iter().find(|one| one.name == folder);
+    let id = found
+        .with_context(|| format!("there is no folder {folder}: see posthouse kept open {name}"))?
+        .id;
+    let Some(number) = number else {
+        let page = session.get_as::<RetainedMessagePage>(&format!("{path}/{id}?{query}")).await?;
+        return session.print_rows(&page.json, &page.items, Some(page.total as usize), MESSAGES);
+    };
+    let message = session.get_as::<RetainedMessage>(&format!("{path}/{id}/{number}")).await?;
+    session.print_success(&format_message(&message), &message.json)
+}
+
+fn format_message(message: &RetainedMessage) -> String {
+    let RetainedMessageSummary { from, to, subject, .. } = &message.summary;
+    let mut lines = [("From", from), ("To", to), ("Subject", subject)]
+        .map(|(header, value)| format!("{header}: {}", sanitize(value)))
         .to_vec();
-    let safe = |line: &str| line.replace('\t', " ").chars().map(sanitize_char).collect::<String>();
-    let names = message["attachments"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    lines.extend(names.map(|name| format!("Attachment: {}", safe(name))));
+    let safe = |line: &str| sanitize(&line.replace('\t', " "));
+    lines.extend(message.attachments.iter().map(|name| format!("Attachment: {}", safe(name))));
     lines.push(String::new());
-    lines.extend(message["text"].as_str().unwrap_or_default().lines().map(safe));
-    session.print_success(&lines.join("\n"), &message)
+    lines.extend(message.text.lines().map(safe));
+    lines.join("\n")
 }
 
 pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -> Result<()> {
@@ -155,55 +162,59 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
         |search: &str, offset: usize| format!("search={}&offset={offset}", percent::encode(search));
     match command {
         RetainedMailboxCommand::List { search, offset } => {
-            let list = session.get(&format!("kept-mailboxes?{}", query(&search, offset))).await?;
-            print(session, list, MAILBOXES)
+            let path = format!("kept-mailboxes?{}", query(&search, offset));
+            let page = session.get_as::<RetainedMailboxPage>(&path).await?;
+            session.print_rows(&page.json, &page.items, Some(page.total), MAILBOXES)
         }
         RetainedMailboxCommand::Open { name, folder, number, search, offset } => {
             open(session, &name, (folder, number), &query(&search, offset)).await
         }
         RetainedMailboxCommand::Give { name, user } => {
-            let id = text(&find(session, &name).await?, "id");
-            let transfer_target = json!({ "mail_to": session.id("users", &user).await? });
-            let given =
-                session.post(&format!("kept-mailboxes/{id}/give"), &transfer_target).await?;
-            let (to, folder) = (text(&given, "name"), text(&given, "folder"));
+            let path = format!("kept-mailboxes/{}/give", find(session, &name).await?.id);
+            let target = TransferTargetInput { mail_to: session.uuid("users", &user).await? };
+            let given = session.post_as::<MailboxTransferView>(&path, &target).await?;
+            let (to, folder) = (sanitize(&given.name), sanitize(&given.folder));
             let done = format!(
                 "{to} gets it as the folder \"{folder}\". How far it is: posthouse kept list"
             );
-            session.print_success(&done, &given)
+            session.print_success(&done, &given.json)
         }
         RetainedMailboxCommand::Revive { name, new_name, domain, password } => {
             let mailbox = find(session, &name).await?;
-            let name = new_name.unwrap_or_else(|| text(&mailbox, "name"));
+            let name = new_name.unwrap_or_else(|| sanitize(&mailbox.name));
             if name.is_empty() {
                 bail!("the name of its user is not known: give one with --as");
             }
-            let domain = match domain {
-                Some(domain) => json!(session.id("domains", &domain).await?),
-                None => mailbox["domain"].clone(),
-            };
+            let domain =
+                session.optional_uuid("domains", domain.as_deref()).await?.or(mailbox.domain);
             let (password, is_generated) = read_password(&password)?;
-            let user = json!({
-                "name": name, "domain": domain, "display_name": mailbox["display_name"], "password": password.expose(),
-            });
-            let created = session
-                .post(&format!("kept-mailboxes/{}/user", text(&mailbox, "id")), &user)
-                .await?;
-            let done = format!("{} has the mailbox.", text(&created, "mail"));
+            let account = AccountInput {
+                domain,
+                display_name: mailbox.display_name,
+                ..AccountInput::named(name)
+            };
+            let user = UserInput {
+                account,
+                password: Some(password.expose().to_owned()),
+                ..UserInput::default()
+            };
+            let path = format!("kept-mailboxes/{}/user", mailbox.id);
+            let created = session.post_as::<UserView>(&path, &user).await?;
+            let done = format!("{} has the mailbox.", sanitize(&created.account.mail));
             report_password(session, &done, is_generated.then_some(&password))
         }
         RetainedMailboxCommand::Erase { name, yes } => {
             let mailbox = find(session, &name).await?;
             let what = format!(
                 "The mailbox of {} with {} messages",
-                text(&mailbox, "mail"),
-                mailbox["messages"]
+                sanitize(&mailbox.mail),
+                json!(mailbox.messages)
             );
             if !yes {
                 bail!("{what} would be erased for good. Nothing was changed: add --yes.");
             }
-            session.delete(&format!("kept-mailboxes/{}", text(&mailbox, "id"))).await?;
-            session.print_success(&format!("{what} is erased."), &mailbox)
+            session.delete(&format!("kept-mailboxes/{}", mailbox.id)).await?;
+            session.print_success(&format!("{what} is erased."), &json!(mailbox))
         }
     }
 }

@@ -1,24 +1,25 @@
 //! `posthouse keeping`: retention policies, which define how long deleted items are recoverable and
 //! when old mail is deleted.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use posthouse_retention::expiry::{ExpiryPreviewFolder, ExpiryRun, RetentionRules, RetentionView};
+use serde_json::json;
 
 use super::{
-    CliSession, format_utc,
-    output::{Column, sanitize_char},
+    CliSession,
+    client::ApiResponse,
+    format_utc,
+    output::{TableColumn, sanitize_char},
 };
 
-const FOLDERS: &[Column] =
-    &[("USER", "user"), ("FOLDER", "folder"), ("DAYS", "days"), ("MESSAGES", "messages")];
-/// The keys and labels of the rules that do not refer to a folder by name.
-const RULES: [(&str, &str); 5] = [
-    ("bin", "Deleted items can be got back for"),
-    ("junk", "Junk is cleaned out after"),
-    ("trash", "Trash is cleaned out after"),
-    ("sent", "Sent is cleaned out after"),
-    ("all", "All other folders are cleaned out after"),
+const FOLDERS: &[TableColumn<ExpiryPreviewFolder>] = &[
+    ("USER", |row| json!(row.user)),
+    ("FOLDER", |row| json!(row.folder)),
+    ("DAYS", |row| json!(row.days)),
+    ("MESSAGES", |row| json!(row.messages)),
 ];
 
 /// The scope of the policy. Without either option, it applies to all domains.
@@ -106,99 +107,104 @@ async fn path(session: &CliSession, whose: &RetentionScope) -> Result<String> {
     })
 }
 
-fn describe_policy(view: &Value) -> String {
-    let line = |what: &str, own: &Value, inherited: &Value| {
-        let days = match own.as_u64().or(inherited.as_u64()) {
+fn describe_policy(RetentionView { set, inherited, .. }: &RetentionView) -> String {
+    let line = |what: &str, own: Option<u32>, inherited: Option<u32>| {
+        let days = match own.or(inherited) {
             None | Some(0) => "(off)".to_owned(),
             Some(days) => format!("{days} days"),
         };
-        format!("{what} {days}{}", if own.is_null() { "" } else { ", set here" })
+        format!("{what} {days}{}", if own.is_some() { ", set here" } else { "" })
     };
-    let (set, inherited) = (&view["set"], &view["inherited"]);
     // A folder without its own rule inherits the rule for all folders.
-    let all = if set["all"].is_null() { &inherited["all"] } else { &set["all"] };
-    let inherited_value = |key: &str| if inherited[key].is_null() { all } else { &inherited[key] };
-    let mut lines = RULES.map(|(key, what)| line(what, &set[key], inherited_value(key))).to_vec();
-    let (set, inherited) = (&set["folders"], &inherited["folders"]);
-    let names =
-        [set, inherited].into_iter().filter_map(Value::as_object).flat_map(|all| all.keys());
-    for name in names.collect::<std::collections::BTreeSet<_>>() {
+    let all = set.all.or(inherited.all);
+    let mut lines = [
+        ("Deleted items can be got back for", set.bin, inherited.bin),
+        ("Junk is cleaned out after", set.junk, inherited.junk),
+        ("Trash is cleaned out after", set.trash, inherited.trash),
+        ("Sent is cleaned out after", set.sent, inherited.sent),
+        ("All other folders are cleaned out after", set.all, inherited.all),
+    ]
+    .map(|(what, own, inherited)| line(what, own, inherited.or(all)))
+    .to_vec();
+    for name in set.folders.keys().chain(inherited.folders.keys()).collect::<BTreeSet<_>>() {
         let what =
             format!("{} is cleaned out after", name.chars().map(sanitize_char).collect::<String>());
-        lines.push(line(&what, &set[name], &inherited[name]));
+        let days = |rules: &RetentionRules| rules.folders.get(name).copied();
+        lines.push(line(&what, days(set), days(inherited)));
     }
     lines.join("\n")
 }
 
-fn show_preview(session: &CliSession, view: &Value) -> Result<()> {
-    let preview = &view["preview"];
-    let (messages, mailboxes) = (&preview["messages"], &preview["mailboxes"]);
+fn show_preview(session: &CliSession, view: &ApiResponse<RetentionView>) -> Result<()> {
+    let preview = view.preview.as_ref().context("the node's response has no preview")?;
+    let (messages, mailboxes) = (preview.messages, preview.mailboxes);
     say!(
         "{}\n\nWith that, {messages} messages in {mailboxes} mailboxes would go now.",
         describe_policy(view)
     );
-    if preview["messages"] != 0 {
-        session.print_list(&preview["folders"], FOLDERS)?;
+    if messages != 0 {
+        session.print_rows(&view.json, &preview.folders, None, FOLDERS)?;
     }
-    if preview["held"] != 0 {
-        say!("{} more stay because of a hold.", preview["held"]);
+    if preview.held != 0 {
+        say!("{} more stay because of a hold.", preview.held);
     }
-    if preview["not_seen"] != 0 {
-        say!("{} mailboxes were not looked at.", preview["not_seen"]);
+    if preview.not_seen != 0 {
+        say!("{} mailboxes were not looked at.", preview.not_seen);
     }
     say!("Nothing was changed (--dry-run).");
     Ok(())
 }
 
 async fn run(session: &CliSession) -> Result<()> {
-    let mut run = session.post("clean-out", &json!({})).await?;
+    let mut run = session.post_as::<ExpiryRun>("clean-out", &json!({})).await?;
     if !session.json {
         say!("Cleaning out …");
     }
-    while run["asked"] == true {
+    while run.asked {
         tokio::time::sleep(std::time::Duration::from_millis(500)).await;
-        run = session.get("clean-out").await?;
+        run = session.get_as("clean-out").await?;
     }
-    let at = format_utc(run["at"].as_u64().unwrap_or(0));
-    let mut text = format!(
-        "{at}: {} messages and {} empty folders were deleted.",
-        run["messages"], run["folders"]
-    );
-    if run["failed"] != 0 {
-        text += &format!(" {} mailboxes were left out; the log says why.", run["failed"]);
+    let at = format_utc(run.at);
+    let mut text =
+        format!("{at}: {} messages and {} empty folders were deleted.", run.messages, run.folders);
+    if run.failed != 0 {
+        text += &format!(" {} mailboxes were left out; the log says why.", run.failed);
     }
-    session.print_success(&text, &run)
+    session.print_success(&text, &run.json)
 }
 
 pub(super) async fn run_command(session: &CliSession, command: RetentionCommand) -> Result<()> {
     match command {
         RetentionCommand::Show(whose) => {
-            let view = session.get(&path(session, &whose).await?).await?;
-            session.print_success(&describe_policy(&view), &view)
+            let view = session.get_as::<RetentionView>(&path(session, &whose).await?).await?;
+            session.print_success(&describe_policy(&view), &view.json)
         }
         RetentionCommand::Set { whose, bin, junk, trash, sent, all, folders, dry_run } => {
             let path = path(session, &whose).await?;
-            let mut rules = session.get(&path).await?["set"].take();
+            let current = session.get_as::<RetentionView>(&path).await?.body.set;
             if dry_run && !session.json && bin.is_some() {
                 say!("What is in bins for longer than that would be erased; it is not counted.");
             }
-            for ((key, _), given) in RULES.into_iter().zip([bin, junk, trash, sent, all]) {
-                if let Some(RetentionDays(days)) = given {
-                    rules[key] = json!(days);
-                }
-            }
-            let named =
-                rules["folders"].as_object_mut().context("the node's answer has no folders")?;
+            let given_or = |given: Option<RetentionDays>, days| given.map_or(days, |given| given.0);
+            let mut rules = RetentionRules {
+                bin: given_or(bin, current.bin),
+                junk: given_or(junk, current.junk),
+                trash: given_or(trash, current.trash),
+                sent: given_or(sent, current.sent),
+                all: given_or(all, current.all),
+                folders: current.folders,
+            };
             for (name, RetentionDays(days)) in folders {
                 match days {
-                    Some(days) => named.insert(name, json!(days)),
-                    None => named.remove(&name),
+                    Some(days) => rules.folders.insert(name, days),
+                    None => rules.folders.remove(&name),
                 };
             }
-            let view = session.put(&format!("{path}?dry_run={dry_run}"), &rules).await?;
+            let path = format!("{path}?dry_run={dry_run}");
+            let view = session.put_as::<RetentionView>(&path, &rules).await?;
             match dry_run && !session.json {
                 true => show_preview(session, &view),
-                false => session.print_success(&describe_policy(&view), &view),
+                false => session.print_success(&describe_policy(&view), &view.json),
             }
         }
         RetentionCommand::Run => run(session).await,
@@ -217,7 +223,7 @@ mod tests {
     #[test]
     fn default_rule_is_shown_for_folders_that_inherit_it() {
         let view = json!({ "set": { "all": 90 }, "inherited": { "bin": 30, "junk": 0 } });
-        let text = describe_policy(&view);
+        let text = describe_policy(&serde_json::from_value(view).unwrap());
         assert_eq!(
             (text.matches("90 days").count(), text.matches("(off)").count()),
             (3, 1),

@@ -3,20 +3,31 @@
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
-use serde_json::{Value, json};
+use posthouse_api_types::{
+    AccessLevel, AccountInput, CalendarInput, CalendarKind, CalendarList, ColleagueView,
+    DelegateInput, DomainView, MailFolderList, MailFolderName, PublicFoldersView, ShareInput,
+    ShareView, SharedMailboxInput, SharedMailboxPage, SharedMailboxView,
+};
+use serde::Serialize;
+use serde_json::json;
+use uuid::Uuid;
 
-use super::{CliSession, accounts::ListArguments, output::Column};
+use super::{CliSession, accounts::ListArguments, output::TableColumn};
 
-const FOLDERS: &[Column] = &[
-    ("ID", "id"),
-    ("KIND", "kind"),
-    ("NAME", "name"),
-    ("ENTRIES", "entries"),
-    ("SHARED WITH", "shared_with"),
+const FOLDERS: &[TableColumn<FolderRow>] = &[
+    ("ID", |folder| json!(folder.id)),
+    ("KIND", |folder| json!(folder.kind)),
+    ("NAME", |folder| json!(folder.name)),
+    ("ENTRIES", |folder| json!(folder.entries)),
+    ("SHARED WITH", |folder| json!(folder.shared_with)),
 ];
-const PEOPLE: &[Column] = &[("NAME", "name"), ("ADDRESS", "mail")];
-const MAILBOXES: &[Column] =
-    &[("MAILBOX", "mail"), ("DISPLAY NAME", "display_name"), ("MEMBERS", "member_names")];
+const PEOPLE: &[TableColumn<ColleagueView>] =
+    &[("NAME", |who| json!(who.name)), ("ADDRESS", |who| json!(who.mail))];
+const MAILBOXES: &[TableColumn<SharedMailboxView>] = &[
+    ("MAILBOX", |mailbox| json!(mailbox.account.mail)),
+    ("DISPLAY NAME", |mailbox| json!(mailbox.account.display_name)),
+    ("MEMBERS", |mailbox| json!(member_addresses(mailbox))),
+];
 /// The wildcard for all folders of a mailbox.
 const ALL_FOLDERS: &str = "*";
 
@@ -33,6 +44,17 @@ pub enum ShareAccess {
     Own,
 }
 
+impl From<ShareAccess> for AccessLevel {
+    fn from(access: ShareAccess) -> Self {
+        match access {
+            ShareAccess::Busy => Self::Busy,
+            ShareAccess::Read => Self::Read,
+            ShareAccess::Write => Self::Write,
+            ShareAccess::Own => Self::Own,
+        }
+    }
+}
+
 /// The type of a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum FolderKind {
@@ -41,6 +63,19 @@ pub(super) enum FolderKind {
     Tasks,
     Notes,
     Contacts,
+}
+
+impl FolderKind {
+    /// Returns the kind of collection, or `None` for a mail folder.
+    fn calendar_kind(self) -> Option<CalendarKind> {
+        match self {
+            Self::Mail => None,
+            Self::Calendar => Some(CalendarKind::Calendar),
+            Self::Tasks => Some(CalendarKind::Tasks),
+            Self::Notes => Some(CalendarKind::Notes),
+            Self::Contacts => Some(CalendarKind::Contacts),
+        }
+    }
 }
 
 /// Selects a folder of any type.
@@ -163,62 +198,90 @@ Examples:
     },
 }
 
-pub(super) fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
+/// A folder of any type, as `posthouse folder list` prints it.
+#[derive(Serialize)]
+struct FolderRow {
+    id: String,
+    kind: FolderRowKind,
+    name: String,
+    entries: Option<u32>,
+    shares: Vec<ShareView>,
+    shared_with: String,
 }
 
-fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-fn value_name(value: impl ValueEnum) -> Option<String> {
-    value.to_possible_value().map(|value| value.get_name().to_owned())
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum FolderRowKind {
+    /// The wildcard for all folders.
+    All,
+    Mail,
+    #[serde(untagged)]
+    Calendar(CalendarKind),
 }
 
 /// Formats the shares of a folder for a table cell.
-pub(super) fn shared_with(shares: &Value) -> String {
-    let one =
-        |share: &Value| format!("{} ({})", text(&share["who"]["mail"]), text(&share["access"]));
-    items(shares).map(one).collect::<Vec<_>>().join(", ")
+pub(super) fn shared_with(shares: &[ShareView]) -> String {
+    let describe = |share: &ShareView| {
+        format!("{} ({})", share.who.mail, json!(share.access).as_str().unwrap_or_default())
+    };
+    shares.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+fn member_addresses(mailbox: &SharedMailboxView) -> Vec<&str> {
+    let members = mailbox.members.iter().chain(&mailbox.members_of_directory);
+    members.map(|who| who.mail.as_str()).collect()
 }
 
 /// Returns the id of the only principal whose address, local part, name or id matches `wanted`.
-fn find_principal_id<'a>(people: impl Iterator<Item = &'a Value>, wanted: &str) -> Result<String> {
-    let is_match = |who: &&Value| {
-        let mail = text(&who["mail"]);
-        let local = mail.split('@').next().unwrap_or_default().to_owned();
-        let names = [mail, local, text(&who["name"]), text(&who["id"])];
+fn find_principal_id<'a>(
+    people: impl Iterator<Item = &'a ColleagueView>,
+    wanted: &str,
+) -> Result<Uuid> {
+    let is_match = |who: &&ColleagueView| {
+        let local = who.mail.split('@').next().unwrap_or_default();
+        let id = who.id.to_string();
+        let names = [who.mail.as_str(), local, &who.name, &id];
         names.iter().any(|name| !name.is_empty() && name.to_lowercase() == wanted.to_lowercase())
     };
     match people.filter(is_match).collect::<Vec<_>>().as_slice() {
-        [one] => Ok(text(&one["id"])),
+        [one] => Ok(one.id),
         [] => bail!("{wanted} is not among those who have this right"),
         _ => bail!("there are several who are called {wanted}: give the address"),
     }
 }
 
+async fn mail_folders(session: &CliSession, home: &str) -> Result<MailFolderList> {
+    Ok(session.get_as(&format!("{home}/folders")).await?.body)
+}
+
 /// Returns the folders of all types of the user at the API path `home`. The first row is the
 /// wildcard for all folders.
-async fn folders(session: &CliSession, home: &str) -> Result<Vec<Value>> {
-    let mail = session.get(&format!("{home}/folders")).await?;
-    let others = session.get(&format!("{home}/calendars")).await?;
-    let row = |one: &Value, kind: &Value, entries: &Value| {
-        json!({
-            "id": one["id"], "kind": kind, "name": one["name"], "entries": entries,
-            "shares": one["shares"], "shared_with": shared_with(&one["shares"]),
-        })
+async fn folders(session: &CliSession, home: &str) -> Result<Vec<FolderRow>> {
+    let mail = mail_folders(session, home).await?;
+    let calendars = session.get_as::<CalendarList>(&format!("{home}/calendars")).await?.body;
+    let row = |id, kind, name, entries, shares: Vec<ShareView>| {
+        let shared_with = shared_with(&shares);
+        FolderRow { id, kind, name, entries, shares, shared_with }
     };
-    let all = json!({ "id": "0", "name": ALL_FOLDERS, "shares": mail["all"] });
-    let mut rows = vec![row(&all, &json!("all"), &Value::Null)];
-    rows.extend(items(&mail["items"]).map(|one| row(one, &json!("mail"), &one["messages"])));
-    rows.extend(items(&others["items"]).map(|one| row(one, &one["kind"], &one["objects"])));
+    let mut rows = vec![row("0".into(), FolderRowKind::All, ALL_FOLDERS.into(), None, mail.all)];
+    for one in mail.items {
+        rows.push(row(one.id, FolderRowKind::Mail, one.name, Some(one.messages), one.shares));
+    }
+    for one in calendars.items {
+        let kind = FolderRowKind::Calendar(one.kind);
+        rows.push(row(one.id, kind, one.name, Some(one.objects), one.shares));
+    }
     Ok(rows)
 }
 
-async fn find(session: &CliSession, home: &str, name: &str) -> Result<Value> {
+fn print_folders(session: &CliSession, folders: &[FolderRow]) -> Result<()> {
+    session.print_rows(&json!(folders), folders, None, FOLDERS)
+}
+
+async fn find(session: &CliSession, home: &str, name: &str) -> Result<FolderRow> {
     let wanted = name.to_lowercase();
     let mut found = folders(session, home).await?;
-    found.retain(|one| text(&one["id"]) == wanted || text(&one["name"]).to_lowercase() == wanted);
+    found.retain(|one| one.id == wanted || one.name.to_lowercase() == wanted);
     match (found.pop(), found.len()) {
         (Some(one), 0) => Ok(one),
         (None, _) => bail!("there is no folder {name}: see posthouse folder list"),
@@ -234,23 +297,24 @@ pub(super) async fn folder(session: &CliSession, command: FolderCommand) -> Resu
     match command {
         FolderCommand::List { user } => {
             let all = folders(session, &home(session, &user).await?).await?;
-            session.print_list(&json!(all), FOLDERS)
+            print_folders(session, &all)
         }
         FolderCommand::Share { which: FolderSelector { user, folder }, who, access } => {
             let home = home(session, &user).await?;
-            let id = text(&find(session, &home, &folder).await?["id"]);
-            let body = json!({ "who": who, "access": value_name(access) });
-            let shares = session.post(&format!("{home}/folders/{id}/shares"), &body).await?;
+            let id = find(session, &home, &folder).await?.id;
+            let body = ShareInput { who, access: access.into() };
+            let path = format!("{home}/folders/{id}/shares");
+            let shares = session.post_as::<Vec<ShareView>>(&path, &body).await?;
             session.print_success(
                 &format!("{folder} of {user} is shared with {}.", shared_with(&shares)),
-                &shares,
+                &shares.json,
             )
         }
         FolderCommand::Unshare { which: FolderSelector { user, folder }, who } => {
             let home = home(session, &user).await?;
             let found = find(session, &home, &folder).await?;
-            let id = find_principal_id(items(&found["shares"]).map(|share| &share["who"]), &who)?;
-            let path = format!("{home}/folders/{}/shares/{id}", text(&found["id"]));
+            let id = find_principal_id(found.shares.iter().map(|share| &share.who), &who)?;
+            let path = format!("{home}/folders/{}/shares/{id}", found.id);
             let gone = session.delete(&path).await?;
             session.print_success(
                 &format!("{folder} of {user} is no longer shared with {who}."),
@@ -263,18 +327,18 @@ pub(super) async fn folder(session: &CliSession, command: FolderCommand) -> Resu
 pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> Result<()> {
     match command {
         DelegateCommand::List { user } => {
-            let found = session.get(&format!("{}/folders", home(session, &user).await?)).await?;
-            session.print_list(&found["deputies"], PEOPLE)
+            let found = mail_folders(session, &home(session, &user).await?).await?;
+            session.print_rows(&json!(found.delegates), &found.delegates, None, PEOPLE)
         }
         DelegateCommand::Add { user, who } => {
             let path = format!("{}/deputies", home(session, &user).await?);
-            let all = session.post(&path, &json!({ "who": who })).await?;
+            let all = session.post(&path, &DelegateInput { who: who.clone() }).await?;
             session.print_success(&format!("{who} acts in the name of {user}."), &all)
         }
         DelegateCommand::Remove { user, who } => {
             let home = home(session, &user).await?;
-            let found = session.get(&format!("{home}/folders")).await?;
-            let id = find_principal_id(items(&found["deputies"]), &who)?;
+            let found = mail_folders(session, &home).await?;
+            let id = find_principal_id(found.delegates.iter(), &who)?;
             let gone = session.delete(&format!("{home}/deputies/{id}")).await?;
             session.print_success(&format!("{who} no longer acts in the name of {user}."), &gone)
         }
@@ -282,13 +346,12 @@ pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> 
 }
 
 /// Returns the id of the named domain or, without a name, of the primary domain.
-async fn domain(session: &CliSession, name: Option<&str>) -> Result<String> {
+async fn domain(session: &CliSession, name: Option<&str>) -> Result<Uuid> {
     if let Some(name) = name {
-        return session.id("domains", name).await;
+        return session.uuid("domains", name).await;
     }
-    let all = session.get("domains").await?;
-    let primary = items(&all).find(|one| one["primary"] == true);
-    Ok(text(&primary.context("there is no domain yet")?["id"]))
+    let all = session.get_as::<Vec<DomainView>>("domains").await?;
+    Ok(all.iter().find(|domain| domain.primary).context("there is no domain yet")?.id)
 }
 
 pub(super) async fn shared_mailbox(
@@ -297,20 +360,17 @@ pub(super) async fn shared_mailbox(
 ) -> Result<()> {
     match command {
         SharedMailboxCommand::List(list) => {
-            let mut found = session.get(&list.list_path("shared-mailboxes")).await?;
-            for one in found["items"].as_array_mut().into_iter().flatten().filter(|_| !session.json)
-            {
-                let members = items(&one["members"]).chain(items(&one["members_of_directory"]));
-                one["member_names"] = members.map(|who| who["mail"].clone()).collect();
-            }
-            session.print_list(&found, MAILBOXES)
+            let page =
+                session.get_as::<SharedMailboxPage>(&list.list_path("shared-mailboxes")).await?;
+            session.print_rows(&page.json, &page.items, Some(page.total), MAILBOXES)
         }
         SharedMailboxCommand::Add { name, members, display_name } => {
             let (local, host) = name.split_once('@').map_or((&*name, None), |(a, b)| (a, Some(b)));
-            let domain = domain(session, host).await?;
-            let body = json!({ "name": local, "domain": domain, "display_name": display_name, "members": members });
-            let created = session.post("shared-mailboxes", &body).await?;
-            session.print_success(&format!("{} was added.", text(&created["mail"])), &created)
+            let domain = Some(domain(session, host).await?);
+            let account = AccountInput { domain, display_name, ..AccountInput::named(local) };
+            let body = SharedMailboxInput { account, members };
+            let created = session.post_as::<SharedMailboxView>("shared-mailboxes", &body).await?;
+            session.print_success(&format!("{} was added.", created.account.mail), &created.json)
         }
     }
 }
@@ -322,32 +382,44 @@ pub(super) async fn public_folder(
     let path =
         format!("domains/{}/public-folders", domain(session, arguments.domain.as_deref()).await?);
     let found = match arguments.command {
-        PublicFolderCommand::Add { .. } => session.post(&path, &json!({})).await?,
-        _ => session.get(&path).await?,
+        PublicFolderCommand::Add { .. } => session.post_as(&path, &json!({})).await?,
+        _ => session.get_as::<PublicFoldersView>(&path).await?,
     };
-    let home = found["mailbox"].as_str().map(|id| format!("users/{id}"));
-    let of_kind = |is_mail: bool| if is_mail { "folders" } else { "calendars" };
-    match (arguments.command, home) {
-        (PublicFolderCommand::List, None) => session.print_list(&json!([]), FOLDERS),
+    match (arguments.command, found.mailbox.map(|id| format!("users/{id}"))) {
+        (PublicFolderCommand::List, None) => print_folders(session, &[]),
         (_, None) => bail!("this domain has no public folders"),
         (PublicFolderCommand::List, Some(home)) => {
-            session.print_list(&json!(folders(session, &home).await?), FOLDERS)
+            print_folders(session, &folders(session, &home).await?)
         }
         (PublicFolderCommand::Add { name, kind }, Some(home)) => {
-            let body = match kind {
-                FolderKind::Mail => json!({ "name": name }),
-                kind => json!({ "name": name, "kind": value_name(kind) }),
+            let text = format!("{name} was added.");
+            let created = match kind.calendar_kind() {
+                None => session.post(&format!("{home}/folders"), &MailFolderName { name }).await?,
+                Some(kind) => {
+                    session
+                        .post(&format!("{home}/calendars"), &CalendarInput { name, kind })
+                        .await?
+                }
             };
-            let created = session
-                .post(&format!("{home}/{}", of_kind(kind == FolderKind::Mail)), &body)
-                .await?;
-            session.print_success(&format!("{name} was added."), &created)
+            session.print_success(&text, &created)
         }
         (PublicFolderCommand::Remove { name }, Some(home)) => {
-            let found = find(session, &home, &name).await?;
-            let (kind, id) = (of_kind(found["kind"] == "mail"), text(&found["id"]));
-            let gone = session.delete(&format!("{home}/{kind}/{id}")).await?;
+            let FolderRow { id, kind, .. } = find(session, &home, &name).await?;
+            let list = if matches!(kind, FolderRowKind::Mail) { "folders" } else { "calendars" };
+            let gone = session.delete(&format!("{home}/{list}/{id}")).await?;
             session.print_success(&format!("{name} was removed."), &gone)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn folder_kinds_are_plain_strings() {
+        let kinds =
+            [FolderRowKind::All, FolderRowKind::Mail, FolderRowKind::Calendar(CalendarKind::Tasks)];
+        assert_eq!(json!(kinds), json!(["all", "mail", "tasks"]));
     }
 }

@@ -1,4 +1,4 @@
-//! Import and export of users as CSV, and templates for new users.
+//! Import and export of users as CSV.
 
 use std::{
     fs::{File, OpenOptions},
@@ -8,35 +8,33 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use clap::{Args, Subcommand};
-use hyper::Method;
+use clap::Args;
+use posthouse_api_types::{
+    DirectoryTable, ImportInput, ImportReport, ImportRow, RowState, TableReading, TableText,
+    UserTable,
+};
 use posthouse_import::spreadsheet::escape_formulas;
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use serde_json::json;
+use uuid::Uuid;
 
 use super::{
     CliSession,
-    output::Column,
-    system::{read_json_file, read_toml_file},
+    output::{TableColumn, sanitize_char},
+    system::read_toml_file,
+    templates::require_template_id,
 };
 
 /// The number of users created per request.
 const BATCH_SIZE: usize = 25;
 
-const ROWS: &[Column] = &[
-    ("LINE", "line"),
-    ("KIND", "kind"),
-    ("NAME", "name"),
-    ("DISPLAY NAME", "display_name"),
-    ("STATE", "state"),
-    ("PROBLEM", "problem"),
-];
-const TEMPLATES: &[Column] = &[
-    ("TEMPLATE", "name"),
-    ("RIGHTS", "rights"),
-    ("QUOTA", "quota_bytes"),
-    ("ADDRESSES", "addresses"),
-    ("DESCRIPTION", "description"),
+const ROWS: &[TableColumn<ImportRow>] = &[
+    ("LINE", |row| json!(row.line)),
+    ("KIND", |row| json!(row.kind)),
+    ("NAME", |row| json!(row.name)),
+    ("DISPLAY NAME", |row| json!(row.display_name)),
+    ("STATE", |row| json!(row.state)),
+    ("PROBLEM", |row| json!(row.problem)),
 ];
 
 #[derive(Debug, Args)]
@@ -91,107 +89,45 @@ pub(super) async fn export(session: &CliSession, arguments: ExportArguments) -> 
             query.push(format!("{field}={}", session.id(list, &name).await?));
         }
     }
-    let found = session.get(&format!("users/export?{}", query.join("&"))).await?;
+    let found = session.get_as::<UserTable>(&format!("users/export?{}", query.join("&"))).await?;
     if session.json {
-        return session.print_object(&found);
+        return session.print_object(&found.json);
     }
-    say!("{}", found["table"].as_str().unwrap_or_default().trim_end());
+    say!("{}", found.table.trim_end());
     Ok(())
 }
 
-#[derive(Debug, Subcommand)]
-pub enum TemplateCommand {
-    /// List templates.
-    List,
-    /// Add or replace a template from a JSON file (`-` for standard input).
-    #[command(after_help = "\
-Example of a file:
-  { \"name\": \"sales\", \"quota_bytes\": 5000000000, \"groups\": [\"sales\"],
-    \"addresses\": [\"{given}.{surname}\"] }")]
-    Put {
-        /// The JSON file. Groups are given by name or id.
-        file: PathBuf,
-    },
-    /// Remove a template. Users created from it are not affected.
-    Remove {
-        /// Name of the template.
-        name: String,
-    },
-}
-
-pub(super) async fn template(session: &CliSession, command: TemplateCommand) -> Result<()> {
-    match command {
-        TemplateCommand::List => session.print_list(&session.get("templates").await?, TEMPLATES),
-        TemplateCommand::Put { file } => {
-            let mut body = read_json_file(&file)?;
-            if let Some(groups) = body.get_mut("groups").and_then(Value::as_array_mut) {
-                for group in groups {
-                    let name = group.as_str().unwrap_or_default().to_owned();
-                    if !is_id(&name) {
-                        *group = json!(session.id("groups", &name).await?);
-                    }
-                }
-            }
-            let name = body["name"].as_str().unwrap_or_default().to_owned();
-            let created = match template_id(session, &name).await? {
-                Some(id) => session.put(&format!("templates/{id}"), &body).await?,
-                None => session.post("templates", &body).await?,
-            };
-            session.print_success(&format!("The template {name} was stored."), &created)
-        }
-        TemplateCommand::Remove { name } => {
-            let id = require_template_id(session, &name).await?;
-            session.delete(&format!("templates/{id}")).await?;
-            session.print_success(&format!("The template {name} was removed."), &Value::Null)
-        }
-    }
-}
-
-fn is_id(text: &str) -> bool {
-    text.len() == 36 && text.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-')
-}
-
-async fn template_id(session: &CliSession, name: &str) -> Result<Option<String>> {
-    let all = session.get("templates").await?;
-    let found = all.as_array().into_iter().flatten().find(|one| one["name"].as_str() == Some(name));
-    Ok(found.and_then(|one| one["id"].as_str()).map(str::to_owned))
-}
-
-/// Returns the id of a template, or an error if the template does not exist.
-pub(super) async fn require_template_id(session: &CliSession, name: &str) -> Result<String> {
-    template_id(session, name).await?.with_context(|| format!("there is no template {name}"))
-}
-
 pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> Result<()> {
-    let domain = match &arguments.domain {
-        Some(name) => Some(session.id("domains", name).await?),
-        None => None,
-    };
+    let domain = session.optional_uuid("domains", arguments.domain.as_deref()).await?;
     let template = match &arguments.template {
         Some(name) => Some(require_template_id(session, name).await?),
         None => None,
     };
     let texts = match (&arguments.directory, &arguments.file) {
-        (Some(file), _) => tables_from_directory(session, file, domain.as_deref()).await?,
+        (Some(file), _) => tables_from_directory(session, file, domain).await?,
         (None, Some(file)) => {
-            vec![decode_table(session, file, domain.as_deref(), &arguments).await?]
+            vec![decode_table(session, file, domain, &arguments).await?]
         }
         (None, None) => Vec::new(),
     };
     let mut passwords = arguments.passwords.as_deref().map(create_passwords_file).transpose()?;
-    let generate = passwords.is_some();
     let mut rows = Vec::new();
     for text in texts {
-        let options = json!({ "text": text, "domain": domain, "template": template, "generate_passwords": generate,
-            "make_groups": arguments.make_groups });
-        let created = import_table(session, &options, arguments.dry_run, &mut passwords);
-        rows.extend(created.await?);
+        let input = ImportInput {
+            text,
+            domain,
+            template,
+            make: Vec::new(),
+            generate_passwords: passwords.is_some(),
+            make_groups: Some(arguments.make_groups),
+        };
+        rows.extend(import_table(session, input, arguments.dry_run, &mut passwords).await?);
     }
     if rows.is_empty() {
         bail!("nobody was imported: there are no users in it");
     }
-    let bad = rows.iter().filter(|row| row["state"] == "bad").count();
-    session.print_list(&Value::Array(rows), ROWS)?;
+    let bad = rows.iter().filter(|row| row.state == RowState::Bad).count();
+    session.print_rows(&json!(rows), &rows, None, ROWS)?;
     if bad > 0 {
         bail!("{bad} lines cannot be imported");
     }
@@ -202,64 +138,57 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
 async fn tables_from_directory(
     session: &CliSession,
     file: &Path,
-    domain: Option<&str>,
+    domain: Option<Uuid>,
 ) -> Result<Vec<String>> {
     let mut body = read_toml_file(file)?;
     if let (Some(domain), Some(fields)) = (domain, body.as_object_mut()) {
         fields.insert("domain".into(), json!(domain));
     }
-    let found = session.post("users/import/directory", &body).await?;
-    for note in found["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+    let found = session.post_as::<DirectoryTable>("users/import/directory", &body).await?.body;
+    for note in &found.notes {
         eprintln!("{note}");
     }
-    if found["disabled"].as_u64().is_some_and(|disabled| disabled > 0) {
-        eprintln!("{} users are disabled in the directory and left out.", found["disabled"]);
+    if found.disabled > 0 {
+        eprintln!("{} users are disabled in the directory and left out.", found.disabled);
     }
-    let tables = found["tables"].as_array().into_iter().flatten();
-    Ok(tables.filter_map(Value::as_str).map(str::to_owned).collect())
+    Ok(found.tables)
 }
 
 /// Imports one table, or only validates it in a dry run. Returns the result for each row.
 async fn import_table(
     session: &CliSession,
-    options: &Value,
+    mut input: ImportInput,
     dry_run: bool,
     passwords: &mut Option<File>,
-) -> Result<Vec<Value>> {
-    let body = |make: &[u64]| {
-        let mut body = options.clone();
-        body["make"] = json!(make);
-        body
-    };
-    let checked = session.post("users/import", &body(&[])).await?;
-    for column in checked["unknown_columns"].as_array().into_iter().flatten() {
-        eprintln!("The column {column} is not known and not read.");
+) -> Result<Vec<ImportRow>> {
+    let ImportReport { unknown_columns, notes, mut rows } =
+        session.post_as("users/import", &input).await?.body;
+    for column in unknown_columns {
+        // JSON quotes the title and escapes its control characters.
+        eprintln!("The column {} is not known and not read.", json!(column));
     }
-    for note in checked["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-        eprintln!("{}", note.chars().map(super::output::sanitize_char).collect::<String>());
+    for note in notes {
+        eprintln!("{}", note.chars().map(sanitize_char).collect::<String>());
     }
-    let mut rows: Vec<Value> = checked["rows"].as_array().cloned().unwrap_or_default();
-    if !dry_run {
-        let lines: Vec<u64> = rows
-            .iter()
-            .filter(|row| row["state"] == "new")
-            .filter_map(|row| row["line"].as_u64())
-            .collect();
-        let (mut done, all) = (0, lines.len());
-        for batch in lines.chunks(BATCH_SIZE) {
-            let mut report =
-                session.post("users/import", &body(batch)).await.with_context(|| {
-                    format!("{done} of {all} were made; run the same again for the others")
-                })?;
-            if let Some(file) = passwords {
-                save_passwords(file, &mut report).context("the passwords cannot be written")?;
-            }
-            done += batch.len();
-            eprintln!("{done} of {all}");
-            for created in report["rows"].as_array().into_iter().flatten() {
-                if let Some(row) = rows.iter_mut().find(|row| row["line"] == created["line"]) {
-                    row.clone_from(created);
-                }
+    if dry_run {
+        return Ok(rows);
+    }
+    let lines: Vec<_> =
+        rows.iter().filter(|row| row.state == RowState::New).map(|row| row.line).collect();
+    let (mut done, all) = (0, lines.len());
+    for batch in lines.chunks(BATCH_SIZE) {
+        input.make = batch.to_vec();
+        let response = session.post_as::<ImportReport>("users/import", &input).await;
+        let progress = || format!("{done} of {all} were made; run the same again for the others");
+        let mut created_rows = response.with_context(progress)?.body.rows;
+        if let Some(file) = passwords {
+            save_passwords(file, &mut created_rows).context("the passwords cannot be written")?;
+        }
+        done += batch.len();
+        eprintln!("{done} of {all}");
+        for created in created_rows {
+            if let Some(row) = rows.iter_mut().find(|row| row.line == created.line) {
+                *row = created;
             }
         }
     }
@@ -275,12 +204,11 @@ fn create_passwords_file(path: &Path) -> Result<File> {
 
 /// Moves the generated passwords from the report to the file, so that they are not shown anywhere
 /// else.
-fn save_passwords(file: &mut File, report: &mut Value) -> Result<()> {
-    for row in report["rows"].as_array_mut().into_iter().flatten() {
-        let password = row.as_object_mut().and_then(|row| row.remove("password"));
-        if let Some(password) = password.as_ref().and_then(Value::as_str) {
+fn save_passwords(file: &mut File, rows: &mut [ImportRow]) -> Result<()> {
+    for row in rows {
+        if let Some(password) = row.password.take() {
             // A generated password starts with a letter and needs no escaping.
-            let name = escape_formulas(row["name"].as_str().unwrap_or_default());
+            let name = escape_formulas(&row.name);
             writeln!(file, "{name};{password}")?;
         }
     }
@@ -298,9 +226,8 @@ fn read(file: &Path) -> Result<Vec<u8>> {
 
 /// Returns the character encodings that the user must choose between. A script cannot choose, so
 /// the most common encoding, windows-1252, is accepted without confirmation in non-interactive use.
-fn charset_candidates(found: &Value, is_interactive: bool) -> &[Value] {
-    let candidates = found["doubt"].as_array().map(Vec::as_slice).unwrap_or_default();
-    if is_interactive || found["charset"] != "windows-1252" { candidates } else { &[] }
+fn charset_candidates(found: &TableText, is_interactive: bool) -> &[TableReading] {
+    if is_interactive || found.charset != "windows-1252" { &found.doubt } else { &[] }
 }
 
 /// Decodes the table from its character encoding. If the encoding is ambiguous, the import fails
@@ -308,30 +235,29 @@ fn charset_candidates(found: &Value, is_interactive: bool) -> &[Value] {
 async fn decode_table(
     session: &CliSession,
     file: &Path,
-    domain: Option<&str>,
+    domain: Option<Uuid>,
     arguments: &ImportArguments,
 ) -> Result<String> {
     let mut query = Vec::new();
-    for (field, value) in [("charset", arguments.charset.as_deref()), ("domain", domain)] {
+    let domain = domain.map(|id| id.to_string());
+    for (field, value) in [("charset", &arguments.charset), ("domain", &domain)] {
         if let Some(value) = value {
             query.push(format!("{field}={}", percent::encode(value)));
         }
     }
     let path = format!("users/import/text?{}", query.join("&"));
-    let found = session.client.send(Method::POST, &path, "application/octet-stream", read(file)?);
-    let found: Value = serde_json::from_slice(&found.await?)?;
+    let found = session.upload_as::<TableText>(&path, read(file)?).await?.body;
     let candidates = charset_candidates(&found, std::io::stderr().is_terminal());
     if !candidates.is_empty() {
         eprintln!("It is not certain how this file was saved. Say which of these is right:");
-        for candidate in candidates {
-            let text = |field: &str| candidate[field].as_str().unwrap_or_default();
-            eprintln!("  --charset {}: {}", text("charset"), text("sample"));
+        for TableReading { charset, sample } in candidates {
+            eprintln!("  --charset {charset}: {sample}");
         }
         if !arguments.dry_run {
             bail!("nobody was imported: repeat it with --charset");
         }
     }
-    Ok(found["text"].as_str().unwrap_or_default().to_owned())
+    Ok(found.text)
 }
 
 #[cfg(test)]
@@ -346,7 +272,12 @@ mod tests {
             ("windows-1250", false, 2),
             ("macintosh", false, 2),
         ] {
-            let found = json!({ "charset": charset, "doubt": [{}, {}] });
+            let reading = || TableReading { charset: String::new(), sample: String::new() };
+            let found = TableText {
+                text: String::new(),
+                charset: charset.to_owned(),
+                doubt: vec![reading(), reading()],
+            };
             assert_eq!(
                 charset_candidates(&found, is_answered).len(),
                 expected,

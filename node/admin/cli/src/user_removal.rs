@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::Value;
+use posthouse_api_types::RemovalView;
 
 use super::{CliSession, cluster_status::format_size};
 
@@ -28,21 +28,25 @@ pub(super) async fn remove(session: &CliSession, arguments: RemoveUser) -> Resul
     if let Some(transfer_target) = &mail_to {
         path += &format!("&mail_to={}", session.id("users", transfer_target).await?);
     }
-    let response = session.delete(&path).await?;
-    session.print_success(&describe_removal(&name, &response, with_mailbox, dry_run), &response)
+    let response = session.delete_as::<Option<RemovalView>>(&path).await?;
+    let text = describe_removal(&name, response.as_ref(), with_mailbox, dry_run);
+    session.print_success(&text, &response.json)
 }
 
-fn describe_removal(name: &str, response: &Value, with_mailbox: bool, dry_run: bool) -> String {
-    let number = |key: &str| response[key].as_u64().unwrap_or(0);
-    let mailbox = format!("{} messages, {}", number("messages"), format_size(number("bytes")));
-    let successor = &response["successor"];
-    let text = |key: &str| successor[key].as_str().unwrap_or_default();
-    let done = match (successor.is_object(), response["stays"] == true) {
-        (true, _) => format!(
+/// Describes the outcome. The node sends no `removal` if it has removed the account at once.
+fn describe_removal(
+    name: &str,
+    removal: Option<&RemovalView>,
+    with_mailbox: bool,
+    dry_run: bool,
+) -> String {
+    let Some(removal) = removal else { return format!("{name} was removed.") };
+    let mailbox = format!("{} messages, {}", removal.messages, format_size(removal.bytes));
+    let done = match (&removal.successor, removal.stays) {
+        (Some(transfer), _) => format!(
             "{name} can no longer sign on. {} gets the mailbox ({mailbox}) as the folder \"{}\"; then the account is removed.\n\
              How far it is: posthouse user show {name}",
-            text("name"),
-            text("folder")
+            transfer.name, transfer.folder
         ),
         (_, true) => format!(
             "{name} can no longer sign on. The account stays, as its directory still has it: delete it there."

@@ -1,0 +1,98 @@
+//! `posthouse domain`: mail domains.
+
+use anyhow::Result;
+use clap::Subcommand;
+use posthouse_api_types::{DomainInput, DomainView};
+use serde_json::{Value, json};
+
+use super::{
+    CliSession,
+    accounts::SetArguments,
+    leavers::{self, LeaverArguments},
+    output::TableColumn,
+};
+
+const DOMAINS: &[TableColumn<DomainView>] = &[
+    ("DOMAIN", |domain| json!(domain.name)),
+    ("PRIMARY", |domain| json!(domain.primary)),
+    ("ALIASES", |domain| json!(domain.aliases)),
+    ("DESCRIPTION", |domain| json!(domain.description)),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum DomainCommand {
+    /// List domains.
+    List,
+    /// Add a domain.
+    Add {
+        /// Domain name.
+        name: String,
+    },
+    /// Rename a domain. The old name remains as a domain alias.
+    Rename {
+        /// Current name.
+        name: String,
+        /// New name.
+        to: String,
+    },
+    /// Add a domain alias.
+    AddAlias {
+        /// Domain name.
+        name: String,
+        /// The alias.
+        alias: String,
+    },
+    /// Show or set how mail for a domain's leavers (disabled or expired users) is handled.
+    #[command(
+        after_help = "Examples:\n  posthouse domain leaver-mail example.com\n  posthouse domain leaver-mail example.com reject\n  posthouse domain leaver-mail example.com --outside true"
+    )]
+    LeaverMail {
+        /// Domain name.
+        name: String,
+        #[command(flatten)]
+        mail: LeaverArguments,
+        /// Whether mail for leavers may be forwarded to external addresses.
+        #[arg(long)]
+        outside: Option<bool>,
+    },
+    /// Change fields of a domain: `description='Branch in Oslo' 'aliases=["example.no"]' primary=true`.
+    Set(SetArguments),
+    /// Remove a domain that has no accounts.
+    Remove {
+        /// Domain name.
+        name: String,
+    },
+}
+
+pub(super) async fn domain(session: &CliSession, command: DomainCommand) -> Result<()> {
+    match command {
+        DomainCommand::List => {
+            let domains = session.get_as::<Vec<DomainView>>("domains").await?;
+            session.print_rows(&domains.json, &domains.body, None, DOMAINS)
+        }
+        DomainCommand::Add { name } => {
+            let input = DomainInput { name: name.clone(), ..DomainInput::default() };
+            let created = session.post("domains", &input).await?;
+            session.print_success(&format!("The domain {name} was added."), &created)
+        }
+        DomainCommand::Rename { name, to } => {
+            session
+                .edit_as("domains", &name, |domain: &mut DomainInput| domain.name.clone_from(&to))
+                .await?;
+            session.print_success(
+                &format!("{name} is now {to}; mail for {name} still arrives."),
+                &Value::Null,
+            )
+        }
+        DomainCommand::AddAlias { name, alias } => {
+            let add_alias = |domain: &mut DomainInput| domain.aliases.push(alias.clone());
+            session.edit_as("domains", &name, add_alias).await?;
+            session.print_success(&format!("{alias} now stands for {name}."), &Value::Null)
+        }
+        DomainCommand::LeaverMail { name, mail, outside } => {
+            leavers::mail(session, "domains", &name, mail, outside).await
+        }
+        DomainCommand::Set(change) => session.set("domains", &change).await,
+        DomainCommand::Remove { name } => session.remove("domains", &name).await,
+    }
+}

@@ -1,0 +1,182 @@
+//! Finds accounts and domains by name, and edits them.
+
+use anyhow::{Context, Result, bail};
+use posthouse_api_types::{AccountView, DomainView};
+use posthouse_net::percent;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::Value;
+use uuid::Uuid;
+
+use super::CliSession;
+
+/// The part that the pages of all kinds of accounts have in common.
+#[derive(Deserialize)]
+struct AccountPage {
+    items: Vec<AccountView>,
+}
+
+/// The names under which an account or a domain is found, in lower case.
+#[derive(Default)]
+struct Candidate {
+    id: Uuid,
+    name: String,
+    domain: String,
+    mail: String,
+}
+
+impl From<&AccountView> for Candidate {
+    fn from(account: &AccountView) -> Self {
+        Self {
+            id: account.id,
+            name: account.name.to_lowercase(),
+            domain: account.domain_name.to_lowercase(),
+            mail: account.mail.to_lowercase(),
+        }
+    }
+}
+
+impl From<&DomainView> for Candidate {
+    fn from(domain: &DomainView) -> Self {
+        Self { id: domain.id, name: domain.name.to_lowercase(), ..Self::default() }
+    }
+}
+
+/// Returns the ids of the candidates that have this name or address.
+fn matching_ids(candidates: &[Candidate], name: &str) -> Vec<Uuid> {
+    let wanted = name.to_lowercase();
+    let has_address = |one: &&Candidate| wanted.contains('@') && one.mail == wanted;
+    let has_name = |one: &&Candidate| {
+        one.name == wanted || one.mail == wanted || format!("{}@{}", one.name, one.domain) == wanted
+    };
+    // An address may belong to someone other than the user of that name, so address matches take
+    // precedence.
+    let by_address: Vec<_> = candidates.iter().filter(has_address).map(|one| one.id).collect();
+    if !by_address.is_empty() {
+        return by_address;
+    }
+    candidates.iter().filter(has_name).map(|one| one.id).collect()
+}
+
+impl CliSession {
+    /// Looks up the id of an object by its name in the primary domain or by its address. `kind` is
+    /// the API path of the domains or of one kind of account.
+    pub(super) async fn uuid(&self, kind: &str, name: &str) -> Result<Uuid> {
+        let local = name.split_once('@').map_or(name, |(local, _)| local);
+        let path = format!("{kind}?search={}&limit=1000", percent::encode(local));
+        let candidates: Vec<_> = if kind == "domains" {
+            self.get_as::<Vec<DomainView>>(&path).await?.iter().map(Candidate::from).collect()
+        } else {
+            self.get_as::<AccountPage>(&path).await?.items.iter().map(Candidate::from).collect()
+        };
+        match matching_ids(&candidates, name)[..] {
+            [id] => Ok(id),
+            [] => bail!("there is no {name} among the {kind}"),
+            _ => bail!("there are several {name} among the {kind}: give the address"),
+        }
+    }
+
+    pub(super) async fn optional_uuid(
+        &self,
+        kind: &str,
+        name: Option<&str>,
+    ) -> Result<Option<Uuid>> {
+        match name {
+            Some(name) => self.uuid(kind, name).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Looks up the id of an object, for use in a path.
+    pub(super) async fn id(&self, kind: &str, name: &str) -> Result<String> {
+        Ok(self.uuid(kind, name).await?.to_string())
+    }
+
+    /// Looks up the ids of users and groups.
+    pub(super) async fn member_ids(&self, names: &[String]) -> Result<Vec<Uuid>> {
+        let mut ids = Vec::new();
+        for name in names {
+            let id = match self.uuid("users", name).await {
+                Ok(id) => id,
+                Err(_) => self
+                    .uuid("groups", name)
+                    .await
+                    .with_context(|| format!("there is no user or group {name}"))?,
+            };
+            ids.push(id);
+        }
+        Ok(ids)
+    }
+
+    pub(super) async fn find(&self, kind: &str, name: &str) -> Result<Value> {
+        let id = self.id(kind, name).await?;
+        self.get(&format!("{kind}/{id}")).await
+    }
+
+    /// Fetches an object, applies `change` and writes the object back.
+    pub(super) async fn edit(
+        &self,
+        kind: &str,
+        name: &str,
+        change: impl FnOnce(&mut Value) -> Result<()>,
+    ) -> Result<Value> {
+        let id = self.id(kind, name).await?;
+        let mut object = to_writable(self.get(&format!("{kind}/{id}")).await?);
+        change(&mut object)?;
+        self.put(&format!("{kind}/{id}"), &object).await
+    }
+
+    /// Edits an object as `T`, the type of the request that updates it.
+    pub(super) async fn edit_as<T: Serialize + DeserializeOwned>(
+        &self,
+        kind: &str,
+        name: &str,
+        change: impl FnOnce(&mut T),
+    ) -> Result<Value> {
+        let change_json = |object: &mut Value| {
+            let mut input = serde_json::from_value(object.take())?;
+            change(&mut input);
+            *object = serde_json::to_value(input)?;
+            Ok(())
+        };
+        self.edit(kind, name, change_json).await
+    }
+}
+
+/// Converts an object from the form that the API returns to the form that it accepts: group members
+/// are returned as objects but written as ids.
+pub(super) fn to_writable(mut object: Value) -> Value {
+    if let Some(Value::Array(members)) = object.get_mut("members") {
+        members.iter_mut().for_each(|member| {
+            if let Some(id) = member.get_mut("id") {
+                *member = id.take();
+            }
+        });
+    }
+    object
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_takes_precedence_over_name() {
+        let candidates = [
+            (1, "anna", "a.test", "berg@a.test"),
+            (2, "ben", "a.test", "anna@a.test"),
+            (3, "anna", "b.test", "anna@b.test"),
+        ]
+        .map(|(id, name, domain, mail)| Candidate {
+            id: Uuid::from_u128(id),
+            name: name.to_owned(),
+            domain: domain.to_owned(),
+            mail: mail.to_owned(),
+        });
+        let ids =
+            |name| matching_ids(&candidates, name).iter().map(Uuid::as_u128).collect::<Vec<_>>();
+        assert_eq!(ids("Anna@a.test"), [2]);
+        assert_eq!(ids("ben@a.test"), [2]);
+        assert_eq!(ids("anna"), [1, 3]);
+        assert!(ids("eva").is_empty());
+    }
+}

@@ -1,0 +1,291 @@
+//! `posthouse user`: users, their passwords and their state.
+
+use anyhow::{Context, Result};
+use clap::{Args, Subcommand};
+use hyper::Method;
+use posthouse_api_types::{
+    AccountInput, MustChange, NewPassword, NewState, RightsName, UserInput, UserPage, UserView,
+};
+use serde_json::{Value, json};
+
+use super::{
+    CliSession,
+    accounts::{ListArguments, SetArguments},
+    format_utc,
+    leavers::{self, LeaverArguments},
+    output::TableColumn,
+    passwords::{PasswordSource, read_password, report_password},
+    templates::require_template_id,
+    user_import::{self, ExportArguments, ImportArguments},
+    user_removal::{self, RemoveUser},
+};
+
+const USERS: &[TableColumn<UserView>] = &[
+    ("NAME", |user| json!(user.account.name)),
+    ("DOMAIN", |user| json!(user.account.domain_name)),
+    ("DISPLAY NAME", |user| json!(user.account.display_name)),
+    ("MAIL", |user| json!(user.account.mail)),
+    ("ENABLED", |user| json!(user.account.enabled)),
+    ("MAPPED", |user| json!(user.account.mapped)),
+    ("RIGHTS", |user| json!(user.effective_rights)),
+    ("LAST SIGN-ON", |user| json!(user.last_login.map(format_utc))),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum UserCommand {
+    /// List users.
+    #[command(after_help = "Example:\n  posthouse user list --idle-days 90")]
+    List {
+        #[command(flatten)]
+        list: ListArguments,
+        /// Show only users who have existed for this many days and have not signed in during that
+        /// time.
+        #[arg(long)]
+        idle_days: Option<u32>,
+    },
+    /// Show the details of a user.
+    Show {
+        /// Login name or address.
+        name: String,
+    },
+    /// Add a user. The password is prompted for, read from standard input, or generated and printed
+    /// once.
+    #[command(
+        after_help = "Examples:\n  posthouse user add anna --display-name 'Anna Berg'\n  posthouse user add bot --generate-password --json"
+    )]
+    Add(AddUser),
+    /// Import users from a CSV file. Running the command again creates only the missing users.
+    #[command(after_help = "\
+The first line names the columns: Name (needed), Password, FullName, Description, MailAddress, Groups, GivenName, Surname,
+Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress; lists in a field are divided by commas.
+
+Examples:
+  posthouse user import staff.csv --template sales --dry-run
+  posthouse user import --directory old-ldap.toml --dry-run")]
+    Import(ImportArguments),
+    /// Print users, or the members of a group, as CSV for `user import` or a spreadsheet. Passwords
+    /// are not included.
+    #[command(
+        after_help = "Examples:\n  posthouse user export > users.csv\n  posthouse user export --group sales > sales.csv"
+    )]
+    Export(ExportArguments),
+    /// Change fields of one or more users: `person.phone=+49-30-1234 own_domain_only=true`.
+    #[command(
+        visible_alias = "edit",
+        after_help = "Examples:\n  posthouse user set anna display_name='Anna Berg'\n  posthouse user set anna ben eva quota_bytes=1000000000 person.department=Sales"
+    )]
+    Set(SetArguments),
+    /// Set a local user's password.
+    #[command(
+        after_help = "Example:\n  posthouse user password anna --generate-password --must-change"
+    )]
+    Password {
+        /// Login name or address.
+        name: String,
+        #[command(flatten)]
+        password: PasswordSource,
+        /// Require the user to change the password at the next sign-in.
+        #[arg(long)]
+        must_change: bool,
+    },
+    /// Require a local user to change the password at the next sign-in. The web UI prompts for it,
+    /// and mail clients are rejected until then.
+    #[command(after_help = "Example:\n  posthouse user must-change anna")]
+    MustChange {
+        /// Login name or address.
+        name: String,
+        /// Cancel the requirement.
+        #[arg(long)]
+        off: bool,
+    },
+    /// Set or remove a local user's address book photo.
+    #[command(
+        after_help = "Examples:\n  posthouse user photo anna anna.jpg\n  posthouse user photo anna --remove"
+    )]
+    Photo {
+        /// Login name or address.
+        name: String,
+        /// A JPEG file of at most 100 KiB.
+        #[arg(required_unless_present = "remove", conflicts_with = "remove")]
+        file: Option<std::path::PathBuf>,
+        /// Remove the photo.
+        #[arg(long)]
+        remove: bool,
+    },
+    /// Show or set how mail is handled after a user has left (is disabled or expired).
+    #[command(
+        after_help = "Examples:\n  posthouse user leaver-mail anna\n  posthouse user leaver-mail anna forward --to ben --copy\n  posthouse user leaver-mail anna domain"
+    )]
+    LeaverMail {
+        /// Login name or address.
+        name: String,
+        #[command(flatten)]
+        mail: LeaverArguments,
+    },
+    /// Prevent users from signing in. See `leaver-mail` for how their mail is handled.
+    Disable {
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// The reason, which is logged and shown to administrators.
+        #[arg(long, default_value = "")]
+        because: String,
+    },
+    /// Allow disabled users to sign in again.
+    Enable {
+        /// Login names or addresses.
+        #[arg(required = true)]
+        names: Vec<String>,
+    },
+    /// Clear a lockout after failed sign-ins, and lift a block on sending external mail.
+    Unlock {
+        /// Login name or address.
+        name: String,
+    },
+    /// Remove a user. The mailbox is retained unless an option specifies otherwise.
+    #[command(
+        after_help = "Examples:\n  posthouse user remove anna --mail-to ben       Ben gets the mailbox as a folder\n  \
+                            posthouse user remove anna --mail-to ben --dry-run\n  posthouse user remove anna --with-mailbox"
+    )]
+    Remove(RemoveUser),
+}
+
+#[derive(Debug, Args)]
+pub struct AddUser {
+    /// Login name.
+    name: String,
+    /// Display name.
+    #[arg(long, default_value = "")]
+    display_name: String,
+    /// Domain. Defaults to the primary domain.
+    #[arg(long)]
+    domain: Option<String>,
+    /// Administrative rights: none, own_domain, read_only or full.
+    #[arg(long, default_value = "none")]
+    rights: String,
+    /// Template that supplies the values not given here.
+    #[arg(long)]
+    template: Option<String>,
+    #[command(flatten)]
+    password: PasswordSource,
+    /// Require the user to change the password at the first sign-in.
+    #[arg(long)]
+    must_change: bool,
+}
+
+pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<()> {
+    match command {
+        UserCommand::List { list, idle_days } => list_users(session, &list, idle_days).await,
+        UserCommand::Show { name } => session.print_object(&session.find("users", &name).await?),
+        UserCommand::Add(add) => add_user(session, add).await,
+        UserCommand::Import(arguments) => user_import::import(session, arguments).await,
+        UserCommand::Export(arguments) => user_import::export(session, arguments).await,
+        UserCommand::Set(change) => session.set("users", &change).await,
+        UserCommand::Password { name, password, must_change } => {
+            let (password, generated) = read_password(&password)?;
+            let id = session.id("users", &name).await?;
+            let body = NewPassword { password: password.expose().to_owned(), must_change };
+            session.put(&format!("users/{id}/password"), &body).await?;
+            report_password(
+                session,
+                &format!("The password of {name} was set."),
+                generated.then_some(&password),
+            )
+        }
+        UserCommand::MustChange { name, off } => {
+            let id = session.id("users", &name).await?;
+            let body = MustChange { must_change: !off };
+            session.put(&format!("users/{id}/must-change-password"), &body).await?;
+            let text = match off {
+                true => format!("{name} is not asked for a new password."),
+                false => format!("{name} chooses a new password at the next sign-on."),
+            };
+            session.print_success(&text, &Value::Null)
+        }
+        UserCommand::Photo { name, file, .. } => photo(session, &name, file.as_deref()).await,
+        UserCommand::LeaverMail { name, mail } => {
+            leavers::mail(session, "users", &name, mail, None).await
+        }
+        UserCommand::Disable { names, because } => {
+            let state = NewState { enabled: false, because };
+            set_state(session, &names, &state, "can no longer sign on").await
+        }
+        UserCommand::Enable { names } => {
+            let state = NewState { enabled: true, because: String::new() };
+            set_state(session, &names, &state, "can sign on").await
+        }
+        UserCommand::Unlock { name } => {
+            let id = session.id("users", &name).await?;
+            session.post(&format!("users/{id}/unlock"), &json!({})).await?;
+            session.print_success(&format!("{name} is not locked out."), &Value::Null)
+        }
+        UserCommand::Remove(remove) => user_removal::remove(session, remove).await,
+    }
+}
+
+async fn set_state(
+    session: &CliSession,
+    names: &[String],
+    state: &NewState,
+    message: &str,
+) -> Result<()> {
+    let update = async |name: &str| {
+        let id = session.id("users", name).await?;
+        session.put(&format!("users/{id}/state"), state).await?;
+        Ok(format!("{name} {message}."))
+    };
+    session.for_each_name(names, update).await
+}
+
+async fn list_users(
+    session: &CliSession,
+    list: &ListArguments,
+    idle_days: Option<u32>,
+) -> Result<()> {
+    let idle = idle_days.map(|days| format!("&idle_days={days}")).unwrap_or_default();
+    let page = session.get_as::<UserPage>(&format!("{}{idle}", list.list_path("users"))).await?;
+    session.print_rows(&page.json, &page.items, Some(page.total), USERS)
+}
+
+async fn photo(session: &CliSession, name: &str, file: Option<&std::path::Path>) -> Result<()> {
+    let path = format!("users/{}/photo", session.id("users", name).await?);
+    let Some(file) = file else {
+        session.delete(&path).await?;
+        return session.print_success(&format!("The photo of {name} was removed."), &Value::Null);
+    };
+    let photo =
+        std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
+    session.client.send(Method::PUT, &path, "application/octet-stream", photo).await?;
+    session.print_success(&format!("The photo of {name} was set."), &Value::Null)
+}
+
+async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
+    let (password, generated) = read_password(&add.password)?;
+    let domain = session.optional_uuid("domains", add.domain.as_deref()).await?;
+    let template = match &add.template {
+        Some(name) => Some(require_template_id(session, name).await?),
+        None => None,
+    };
+    let input = UserInput {
+        account: AccountInput {
+            domain,
+            display_name: add.display_name,
+            ..AccountInput::named(&add.name)
+        },
+        rights: serde_json::from_value::<RightsName>(json!(add.rights)).context("--rights")?,
+        password: Some(password.expose().to_owned()),
+        must_change_password: add.must_change,
+        template,
+        ..UserInput::default()
+    };
+    let created = session.post("users", &input).await?;
+    if session.json {
+        let shown = generated.then(|| password.expose().to_owned());
+        return session.print_object(&json!({ "user": created, "password": shown }));
+    }
+    report_password(
+        session,
+        &format!("The user {} was added.", add.name),
+        generated.then_some(&password),
+    )
+}
