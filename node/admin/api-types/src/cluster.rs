@@ -476,3 +476,35 @@ pub struct ClusterOutcome {
     /// The invite that a `replace` command creates.
     pub invite: Option<NewInvite>,
 }
+
+/// An invite to create.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InviteInput {
+    /// The host name of the only node that may use the invite; empty for any node.
+    #[serde(default)]
+    pub host: String,
+    /// The lifetime in minutes, up to seven days. The default is the setting
+    /// `cluster.invite_minutes`.
+    #[serde(default)]
+    pub minutes: Option<u32>,
+}
+
+/// The node to admit.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AdmitInput {
+    /// The node's fingerprint, as shown in the invite's `waiting` field.
+    pub fingerprint: String,
+}
+
+/// A request to change the cluster.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OrderInput {
+    /// The command to run.
+    pub order: ClusterOrder,
+    /// Returns the plan without carrying it out.
+    #[serde(default)]
+    pub dry_run: bool,
+}

@@ -8,24 +8,38 @@
 mod accounts;
 mod aliases;
 mod appearance;
+mod archive;
+mod audit;
 mod backups;
 mod calendars;
 mod client_certificates;
 mod cluster;
 mod contacts;
 mod credentials;
+mod domain_join;
 mod domains;
+mod etrn;
 mod groups;
 mod imports;
 mod leavers;
 mod mail;
+mod mail_rules;
+mod mapping;
+mod migrations;
+mod networks;
 mod proxy_auth;
+mod queue;
 mod recoverable_items;
+mod relay;
 mod resources;
 mod retained_mailboxes;
+mod settings;
 mod sharing;
 mod sources;
+mod status;
 mod templates;
+mod time_ranges;
+mod tls;
 mod token;
 mod updates;
 mod users;
@@ -33,7 +47,14 @@ mod users;
 pub use accounts::{AccountInput, AccountView, PersonView, RightsName};
 pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
-pub use backups::LastBackup;
+pub use archive::{
+    ArchiveRetention, ArchiveRules, ArchiveScope, ArchiveSearchResults, ArchiveVolume, HoldInput,
+    HoldView, SearcherInput, SearcherView,
+};
+pub use audit::AuditLine;
+pub use backups::{
+    BackupInput, BackupPlans, LastBackup, ReadyBackup, RestoreList, RestorePoints, SavedFolders,
+};
 pub use calendars::{
     CalendarImport, CalendarInput, CalendarKind, CalendarList, CalendarView, NotImported,
     OthersCalendarView, PublicationInput, PublicationView,
@@ -43,16 +64,23 @@ pub use client_certificates::{
     UserCertificate,
 };
 pub use cluster::{
-    AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome,
-    ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView, InviteState,
-    InviteView, MembershipChange, MoveState, MoveView, NewInvite, PlannedAction, WaitingNode,
+    AdmitInput, AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder,
+    ClusterOutcome, ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView,
+    InviteInput, InviteState, InviteView, MembershipChange, MoveState, MoveView, NewInvite,
+    OrderInput, PlannedAction, WaitingNode,
 };
 pub use contacts::{ContactInput, ContactPage, ContactView};
 pub use credentials::{
     AccessRuleInput, AccessRuleView, AppPasswordInput, AppPasswordView, CredentialsView,
     NewAppPassword, UnlockInput,
 };
+pub use domain_join::{
+    AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
+    JoinInput, JoinedView, KeysInput, LeaveInput, MembershipView, NamesInput, NotesView,
+    RotatedView, ShownCertificate,
+};
 pub use domains::{DomainInput, DomainView};
+pub use etrn::{EtrnServerInput, EtrnServerView};
 pub use groups::{GroupInput, GroupPage, GroupView, MemberChange, Senders};
 pub use imports::{
     DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TableReading,
@@ -60,31 +88,48 @@ pub use imports::{
 };
 pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};
 pub use mail::{
-    Correction, DnsRecordView, LogLine, LogLines, LogSearch, MailCount, MailReport, MessageEvent,
-    MessageList, MessageReason, MessageSearch, RelayTest,
+    Correction, DnsRecordView, DnsRecords, LogLine, LogLines, LogSearch, MailCount, MailReport,
+    MessageEvent, MessageList, MessageReason, MessageSearch, SpamTrainingInput,
 };
+pub use mail_rules::{ScriptText, UserRulesView};
+pub use mapping::{
+    ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, ModeName,
+    PasswordChangeName,
+};
+pub use migrations::{
+    FoundOwner, FoundOwners, MigrationCutoverInput, MigrationInput, MigrationList,
+    MigrationRunInput, MigrationUserInput, MigrationUserList, MigrationUserView,
+    MigrationUsersInput,
+};
+pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 pub use proxy_auth::{ProxyInput, ProxyView};
+pub use queue::{QueueEntry, QueueRecipient};
 pub use recoverable_items::{
     FolderContentKind, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,
     MailboxAuditList, OriginalFolderView, RecoverableFolderList, RecoverableFolderView,
     RecoverableItemList, RecoverableItemView, RecoveryResultView,
 };
+pub use relay::{DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView};
 pub use resources::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 pub use retained_mailboxes::{RetainedMailboxPage, RetainedMailboxView, TransferTargetInput};
+pub use settings::{SettingInput, SettingView};
 pub use sharing::{
     AccessLevel, ColleagueView, DelegateInput, MailFolderList, MailFolderName, MailFolderView,
     PublicFoldersView, ShareInput, ShareView, SharedMailboxInput, SharedMailboxPage,
     SharedMailboxView,
 };
 pub use sources::{
-    SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
-    SourceReport,
+    KindName, SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview,
+    SourcePreviewEntry, SourceReport, SourceView, TlsName,
 };
+pub use status::{Counts, RaftGroup, Status, StatusProblem};
 pub use templates::{Template, TemplateView};
+pub use time_ranges::{AllTimes, TimesInput, TimesView};
+pub use tls::{HandshakeFailureView, OrdersView, TlsInput, TlsView};
 pub use token::LocalToken;
 pub use updates::{
-    InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundState, UpdateRound,
-    UpdateStatus,
+    FetchInput, InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundInput,
+    RoundState, UpdateRound, UpdateStatus,
 };
 pub use users::{
     MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState, RemovalView, UserInput,

@@ -97,7 +97,7 @@ pub struct MessageSearch {
 }
 
 /// Message tracking results from all nodes.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct MessageList {
     /// The events, grouped by message, newest message first.
     pub items: Vec<MessageEvent>,
@@ -193,11 +193,18 @@ pub struct Correction {
     pub domains: Vec<Uuid>,
 }
 
-/// The result of a test connection to an SMTP server.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-pub struct RelayTest {
-    /// The SMTP transcript, without passwords.
-    pub talk: Vec<String>,
-    /// The reason why the server would not accept mail; empty on success.
-    pub problem: String,
+/// The DNS records that a domain needs.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct DnsRecords {
+    /// The records, each with its current value in DNS.
+    pub items: Vec<DnsRecordView>,
+}
+
+/// The correct classification of a message.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = MessageOpinion)]
+pub struct SpamTrainingInput {
+    /// True for spam that was missed, false for legitimate mail that was classified as spam.
+    pub spam: bool,
 }

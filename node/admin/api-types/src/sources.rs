@@ -1,7 +1,9 @@
-//! The API types for previewing and synchronising external directories.
+//! The API types for external directories, their previews and their synchronisation.
 
-use serde::Serialize;
+use posthouse_directory::SourceKind;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use uuid::Uuid;
 
 /// The accounts that a source would provide.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
@@ -100,4 +102,92 @@ pub struct SourceReport {
     pub withheld: usize,
     /// Notes for the administrator, one sentence each.
     pub notes: Vec<String>,
+}
+
+/// The TLS mode of the connection to a source.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum TlsName {
+    /// LDAPS.
+    #[default]
+    Ldaps,
+    /// StartTLS on the LDAP port.
+    StartTls,
+}
+
+/// The kind of directory.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum KindName {
+    /// Active Directory (Microsoft or Samba).
+    #[default]
+    ActiveDirectory,
+    /// Open Directory of macOS Server.
+    OpenDirectory,
+    /// Any other LDAP directory.
+    Ldap,
+}
+
+impl From<KindName> for SourceKind {
+    fn from(kind: KindName) -> Self {
+        match kind {
+            KindName::ActiveDirectory => Self::ActiveDirectory,
+            KindName::OpenDirectory => Self::OpenDirectory,
+            KindName::Ldap => Self::Ldap,
+        }
+    }
+}
+
+impl From<SourceKind> for KindName {
+    fn from(kind: SourceKind) -> Self {
+        match kind {
+            SourceKind::ActiveDirectory => Self::ActiveDirectory,
+            SourceKind::OpenDirectory => Self::OpenDirectory,
+            SourceKind::Ldap => Self::Ldap,
+        }
+    }
+}
+
+/// A source. Its password is never returned.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct SourceView {
+    /// The source ID.
+    pub id: Uuid,
+    /// Name for administrators.
+    pub name: String,
+    /// The kind of directory.
+    pub kind: KindName,
+    /// The mail domain into which accounts are mapped.
+    pub domain: Uuid,
+    /// Name of the directory's domain.
+    pub directory_domain: String,
+    /// The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+    /// through SRV records.
+    pub controllers: Vec<String>,
+    /// The TLS mode.
+    pub tls: TlsName,
+    /// The trusted CAs (PEM). If empty, the system's CAs are used.
+    pub ca: String,
+    /// Account to bind with.
+    pub bind_name: String,
+    /// Whether a password is stored.
+    pub has_password: bool,
+    /// The search base; empty for the whole directory.
+    pub base: String,
+    /// An LDAP filter that users must match; empty for all users.
+    pub user_filter: String,
+    /// The percentage of accounts that may disappear in one sync without an administrator's
+    /// confirmation.
+    pub removal_threshold_percent: u8,
+    /// Whether the source is synchronised.
+    pub enabled: bool,
+    /// Whether at least one full sync has completed.
+    pub read: bool,
+    /// The change tracking method: `dirsync`, `usn_changed` or `modify_timestamp`. It is empty if
+    /// every sync is a full sync.
+    pub follows: String,
+    /// The last error; empty if there is none.
+    pub problem: String,
+    /// The number of accounts from this source.
+    pub accounts: usize,
 }

@@ -95,3 +95,20 @@ pub enum RoundState {
     /// The rolling update was stopped. The remaining nodes still run their previous release.
     Stopped,
 }
+
+/// The location of an update.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FetchInput {
+    /// The URL of the update. Updates are signed, so `http` is sufficient.
+    pub url: String,
+}
+
+/// The nodes to update.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoundInput {
+    /// The node IDs; empty for all appliances.
+    #[serde(default)]
+    pub nodes: Vec<u64>,
+}

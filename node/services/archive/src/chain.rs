@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_store::{BodyHash, ChainGap, MailboxId, RecordContent, Uid, Volume};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
@@ -21,7 +21,7 @@ const BATCH_SIZE: u32 = 1000;
 const MAX_BYTES_PER_CALL: usize = 64 << 20;
 
 /// The result of one stage of an integrity check.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ArchiveCheck)]
 pub struct VerificationReport {
     /// The number of messages that were read and are unchanged.

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use crate::{BackupRetention, BackupSchedule, RestorePointInfo};
 
 /// The settings of a backup plan.
-#[derive(Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = BackupPlanInput)]
 pub struct PlanInput {
@@ -37,7 +37,7 @@ pub struct PlanInput {
     pub retention: BackupRetention,
     /// The number of days between restore tests of the newest restore point. With 0, tests run only
     /// on request.
-    #[serde(default = "default_restore_test_days")]
+    #[serde(default = "PlanInput::default_restore_test_days")]
     #[serde(rename = "rehearsal_days")]
     pub restore_test_days: u32,
     /// Whether the plan runs only on request.
@@ -45,8 +45,11 @@ pub struct PlanInput {
     pub paused: bool,
 }
 
-fn default_restore_test_days() -> u32 {
-    30
+impl PlanInput {
+    /// Returns the default number of days between restore tests.
+    pub const fn default_restore_test_days() -> u32 {
+        30
+    }
 }
 
 /// A backup plan with its status.

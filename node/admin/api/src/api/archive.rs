@@ -7,13 +7,14 @@ mod search;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
 use posthouse_archive::{
     Archive, ArchiveError, Hold, Seal, SealState, SearchRight, VerificationReport, format_time,
 };
 use posthouse_directory::{AccountId, AccountKind, Actor};
 use posthouse_store::MailboxId;
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{accounts, relay::apply_audited};
@@ -46,28 +47,6 @@ impl From<ArchiveError> for Problem {
             }
         }
     }
-}
-
-/// The mail that one store accepted in one month.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ArchiveVolume {
-    /// The volume ID, as it appears in the audit log.
-    id: String,
-    /// The month, such as `2026-12`.
-    month: String,
-    /// The store that holds the volume; null if the volume was sealed and no store has it.
-    store: Option<u64>,
-    /// The number of messages.
-    messages: u32,
-    /// The total size of the messages. Content that is also in a mailbox of the same store is
-    /// stored only once.
-    bytes: u64,
-    /// The number of messages erased by retention.
-    erased: u64,
-    /// The latest seal.
-    seal: Option<Seal>,
-    /// The problem that was found when the volume was due to be sealed.
-    problem: String,
 }
 
 /// Lists the archive volumes, newest first.
@@ -127,42 +106,6 @@ pub(crate) async fn check_volume(
     let trusted_seal = part.seal.map(|text| parse(&text).ok_or_else(wrong)).transpose()?;
     let after = part.after.unwrap_or(0);
     Ok(Json(archive(&context).verify(MailboxId(id), after, trusted_seal.as_slice()).await?))
-}
-
-/// A hold, which protects mail from being erased.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct HoldView {
-    /// The hold ID.
-    id: Uuid,
-    /// The address whose mail is held; null for all mail.
-    address: Option<String>,
-    /// Whether the hold also covers a mailbox.
-    mailbox: bool,
-    /// The start of the period covered, in milliseconds since the Unix epoch.
-    since: Option<u64>,
-    /// The end of the period covered (exclusive).
-    before: Option<u64>,
-    /// The reason for the hold.
-    reason: String,
-    /// The administrator who placed the hold.
-    by: String,
-    /// When the hold was placed.
-    at: u64,
-}
-
-/// A hold to be placed.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct HoldInput {
-    /// A local or external address, or `*` for all mail. The address of a user or a retained
-    /// mailbox covers all of that person's mail.
-    address: String,
-    /// The start of the period covered, in milliseconds since the Unix epoch.
-    since: Option<u64>,
-    /// The end of the period covered (exclusive).
-    before: Option<u64>,
-    /// The reason for the hold.
-    reason: String,
 }
 
 fn hold_view((id, hold): (Uuid, Hold)) -> HoldView {
@@ -246,28 +189,6 @@ pub(crate) async fn lift_hold(
     let text = format!("the hold is lifted from {}", describe_hold(&hold));
     apply_audited(&context, caller, Hold::set(id, None), text).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-/// A user who may search the archive.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SearcherView {
-    /// The user ID.
-    id: Uuid,
-    /// The user's name and domain.
-    user: String,
-    /// The domains whose mail the user may search; empty for all domains.
-    domains: Vec<String>,
-}
-
-/// A grant of the right to search the archive.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct SearcherInput {
-    /// Login name or address.
-    user: String,
-    /// The names of the domains whose mail the user may search; empty for all domains.
-    #[serde(default)]
-    domains: Vec<String>,
 }
 
 fn searcher_view(context: &HttpContext, id: AccountId, right: SearchRight) -> Option<SearcherView> {

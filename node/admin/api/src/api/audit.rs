@@ -3,9 +3,10 @@
 use std::{cell::RefCell, collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_types::AuditLine;
 use posthouse_directory::{Actor, AuditEntry};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use crate::{HttpContext, Problem, problem::Params, validate};
 
@@ -29,19 +30,6 @@ impl AuditPage {
     const fn default_limit() -> usize {
         100
     }
-}
-
-/// An audit log entry.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AuditLine {
-    /// The sequence number, which increases with each entry.
-    sequence: u64,
-    /// The time of the entry, in milliseconds since the Unix epoch.
-    at: u64,
-    /// The actor: an address, or the name of an automatic task.
-    who: String,
-    /// The description of the action.
-    text: String,
 }
 
 /// Lists audit log entries, newest first.

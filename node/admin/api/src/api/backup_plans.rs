@@ -3,29 +3,14 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_backup::{BackupError, BackupJob, PlanInput, PlanView, RestorePointInfo};
+use posthouse_api_types::{BackupPlans, RestorePoints};
+use posthouse_backup::{BackupError, BackupJob, PlanInput, PlanView};
 use posthouse_remote_storage::StorageErrorKind;
-use serde::Serialize;
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 type JsonResult<T> = Result<Json<T>, Problem>;
-
-/// All backup plans.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct BackupPlans {
-    /// The plans, sorted by name.
-    items: Vec<PlanView>,
-}
-
-/// The restore points of a plan.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct RestorePoints {
-    /// The restore points, newest first.
-    items: Vec<RestorePointInfo>,
-}
 
 impl From<BackupError> for Problem {
     fn from(error: BackupError) -> Self {

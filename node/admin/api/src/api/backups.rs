@@ -9,37 +9,14 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_api_types::LastBackup;
+use posthouse_api_types::{BackupInput, LastBackup, ReadyBackup};
 use posthouse_mime::utc;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
 use crate::{BackupRequest, Caller, HttpContext, Input, Problem, problem::PathParams};
-
-/// A request for an encrypted backup file.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct BackupInput {
-    /// The passphrase that decrypts the backup. It is not stored, and the backup cannot be restored
-    /// without it.
-    passphrase: String,
-    /// With `point`, builds the file from a restore point of this plan instead of from the current
-    /// data.
-    #[serde(default)]
-    plan: Option<Uuid>,
-    /// The restore point of `plan`.
-    #[serde(default)]
-    point: Option<u64>,
-}
-
-/// A backup that is ready for download.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ReadyBackup {
-    /// The ID for `/backups/{id}`. It is valid once, for one minute, on the node that issued it.
-    id: Uuid,
-}
 
 /// The status of backup downloads.
 #[derive(Serialize, ToSchema)]

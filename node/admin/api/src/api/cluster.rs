@@ -4,10 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterStatus, InviteView, MoveView, NewInvite,
+    AdmitInput, ClusterOrder, ClusterOutcome, ClusterStatus, InviteInput, InviteView, MoveView,
+    NewInvite, OrderInput,
 };
 use posthouse_directory::{AccountId, Change, key};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
@@ -22,38 +23,6 @@ pub(crate) struct Writable {
     settings_writable: bool,
     /// The reason why settings are read-only, as a sentence fragment; empty if they are writable.
     reason: String,
-}
-
-/// An invite to create.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct InviteInput {
-    /// The host name of the only node that may use the invite; empty for any node.
-    #[serde(default)]
-    host: String,
-    /// The lifetime in minutes, up to seven days. The default is the setting
-    /// `cluster.invite_minutes`.
-    #[serde(default)]
-    minutes: Option<u32>,
-}
-
-/// The node to admit.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct AdmitInput {
-    /// The node's fingerprint, as shown in the invite's `waiting` field.
-    fingerprint: String,
-}
-
-/// A request to change the cluster.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct OrderInput {
-    /// The command to run.
-    order: ClusterOrder,
-    /// Returns the plan without carrying it out.
-    #[serde(default)]
-    dry_run: bool,
 }
 
 impl From<ClusterError> for Problem {

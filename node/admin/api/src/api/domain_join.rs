@@ -4,17 +4,20 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{
+    AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
+    JoinInput, JoinedView, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView,
+    ShownCertificate, TlsName,
+};
 use posthouse_auth::membership::{
     self, CheckStatus, DoctorFinding, MachineAccount, Membership, MembershipError, services,
 };
 use posthouse_directory::{DomainId, SourceId, SourceTls};
 use posthouse_sources::join::{self, DirectoryCredentials, JoinError, JoinTarget};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
-use zeroize::Zeroizing;
 
-use super::sources::TlsName;
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -24,206 +27,49 @@ use crate::{
 /// The maximum size of a list of PEM certificates.
 const MAX_CA_BYTES: usize = 64 * 1024;
 
-/// The connection settings of a directory.
-#[derive(Clone, Deserialize, ToSchema)]
-#[schema(as = DirectoryPlace)]
-pub(crate) struct DirectoryLocation {
-    /// DNS name of the domain, such as `ad.example.test`.
-    domain: String,
-    /// The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
-    /// through SRV records.
-    #[serde(default)]
-    controllers: Vec<String>,
-    /// The TLS mode.
-    #[serde(default)]
-    tls: TlsName,
-    /// The certificates to trust (PEM): CA certificates, or exactly those that the controllers
-    /// present. If empty, the system's CAs are used.
-    #[serde(default)]
-    ca: String,
-}
-
-impl DirectoryLocation {
-    fn target(&self) -> Result<JoinTarget, Problem> {
-        let domain = validate::line("domain", &self.domain)?;
-        if domain.is_empty() {
-            return Err(Problem::invalid(
-                "domain",
-                "the name of the directory's domain is missing",
-            ));
-        }
-        Ok(JoinTarget {
-            controllers: validate::lines("controllers", &self.controllers)?,
-            tls: match self.tls {
-                TlsName::Ldaps => SourceTls::Ldaps,
-                TlsName::StartTls => SourceTls::StartTls,
-            },
-            ca: validate::bounded("ca", &self.ca, MAX_CA_BYTES, true)?,
-            ..membership::target(&domain)
-        })
+fn join_target(location: &DirectoryLocation) -> Result<JoinTarget, Problem> {
+    let domain = validate::line("domain", &location.domain)?;
+    if domain.is_empty() {
+        return Err(Problem::invalid("domain", "the name of the directory's domain is missing"));
     }
+    Ok(JoinTarget {
+        controllers: validate::lines("controllers", &location.controllers)?,
+        tls: match location.tls {
+            TlsName::Ldaps => SourceTls::Ldaps,
+            TlsName::StartTls => SourceTls::StartTls,
+        },
+        ca: validate::bounded("ca", &location.ca, MAX_CA_BYTES, true)?,
+        ..membership::target(&domain)
+    })
 }
 
-/// The result of probing a directory without signing in.
-#[derive(Serialize, ToSchema)]
-#[schema(as = DirectoryLook)]
-pub(crate) struct DirectoryProbeView {
-    /// Controllers, in the order in which they are tried.
-    controllers: Vec<String>,
-    /// The controller that was probed.
-    controller: String,
-    /// This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
-    clock_difference: Option<i64>,
-    /// Whether the controller's certificate is trusted. If not, nothing is sent to the controller.
-    trusted: bool,
-    /// The reason why the certificate is not trusted.
-    distrust: String,
-    /// The certificate that an administrator can accept after comparing its fingerprint.
-    certificate: Option<ShownCertificate>,
-    /// The domain's trust relationships, one per line. Each trusted domain needs a source of its
-    /// own. The list is empty until the domain is configured as a source.
-    trusts: Vec<String>,
-}
-
-/// A certificate that a controller presents.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ShownCertificate {
-    /// The subject.
-    subject: String,
-    /// The issuer.
-    issuer: String,
-    /// SHA-256, in hexadecimal with colons.
-    fingerprint: String,
-    /// The expiry time, in milliseconds since the Unix epoch.
-    not_after: i64,
-    /// Whether it is a CA certificate.
-    authority: bool,
-    /// The certificate in PEM format, to be passed as `ca`.
-    pem: String,
-}
-
-/// A request to join a domain.
-// This type holds a secret, so it must not implement `Debug`.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct JoinInput {
-    #[serde(flatten)]
-    place: DirectoryLocation,
-    #[serde(flatten)]
-    by: AdministratorInput,
-    /// The mail domain into which accounts are mapped. The default is the primary domain.
-    #[serde(default)]
-    mail_domain: Option<Uuid>,
-    /// NetBIOS name of the machine account.
-    #[serde(default = "JoinInput::default_computer")]
-    computer: String,
-    /// The container, as a distinguished name or relative to the domain. If empty, the domain's
-    /// default container is used.
-    #[serde(default)]
-    ou: String,
-    /// Host names that clients use besides those of the nodes.
-    #[serde(default)]
-    names: Vec<String>,
-    /// Whether an existing account with this name may be taken over. Its password is then reset.
-    #[serde(default)]
-    replace: bool,
-}
-
-impl JoinInput {
-    fn default_computer() -> String {
-        "POSTHOUSE".to_owned()
+pub(super) fn credentials(input: AdministratorInput) -> Result<DirectoryCredentials, Problem> {
+    let user = validate::line("user", &input.user)?;
+    if user.is_empty() {
+        return Err(Problem::invalid("user", "the administrator's name is missing"));
     }
-}
-
-/// A directory administrator's credentials. The password is used once and is not stored.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct AdministratorInput {
-    /// `Administrator`, `user@domain` or `DOMAIN\user`.
-    user: String,
-    /// The administrator's password.
-    #[schema(format = Password, value_type = String)]
-    password: Zeroizing<String>,
-}
-
-impl AdministratorInput {
-    pub(super) fn administrator(self) -> Result<DirectoryCredentials, Problem> {
-        let user = validate::line("user", &self.user)?;
-        if user.is_empty() {
-            return Err(Problem::invalid("user", "the administrator's name is missing"));
-        }
-        if self.password.is_empty() {
-            return Err(Problem::invalid("password", "the administrator's password is missing"));
-        }
-        Ok(DirectoryCredentials { user, password: self.password })
+    if input.password.is_empty() {
+        return Err(Problem::invalid("password", "the administrator's password is missing"));
     }
+    Ok(DirectoryCredentials { user, password: input.password })
 }
 
-/// A machine account.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct MembershipView {
-    /// The ID of the source that uses this account to read the directory.
-    id: Uuid,
-    /// DNS name of the domain.
-    domain: String,
-    /// Kerberos realm.
-    realm: String,
-    /// NetBIOS name of the domain.
-    netbios: String,
-    /// sAMAccountName.
-    account: String,
-    /// Distinguished name.
-    dn: String,
-    /// The host names for which Kerberos tickets are accepted.
-    hosts: Vec<String>,
-    /// The entries of `hosts` that are not nodes.
-    names: Vec<String>,
-    /// The service principal names that could not be registered because of insufficient rights.
-    missing: Vec<String>,
-    /// Version of the key.
-    key_version: u32,
-    /// When the account's password was set, in milliseconds since the Unix epoch.
-    password_set: u64,
-    /// The versions of previous keys that are still accepted.
-    former_keys: Vec<u32>,
-    /// When the domain was joined, in milliseconds since the Unix epoch.
-    joined: u64,
-}
-
-impl MembershipView {
-    fn from_member(MachineAccount { source, machine }: MachineAccount) -> Self {
-        Self {
-            id: source.0,
-            realm: machine.realm(),
-            key_version: machine.current.kvno,
-            password_set: machine.current.made,
-            former_keys: machine.previous.iter().map(|key| key.kvno).collect(),
-            domain: machine.domain,
-            netbios: machine.netbios,
-            account: machine.account,
-            dn: machine.dn,
-            hosts: machine.hosts,
-            names: machine.names,
-            missing: machine.missing,
-            joined: machine.joined,
-        }
+fn membership_view(MachineAccount { source, machine }: MachineAccount) -> MembershipView {
+    MembershipView {
+        id: source.0,
+        realm: machine.realm(),
+        key_version: machine.current.kvno,
+        password_set: machine.current.made,
+        former_keys: machine.previous.iter().map(|key| key.kvno).collect(),
+        domain: machine.domain,
+        netbios: machine.netbios,
+        account: machine.account,
+        dn: machine.dn,
+        hosts: machine.hosts,
+        names: machine.names,
+        missing: machine.missing,
+        joined: machine.joined,
     }
-}
-
-/// The result of joining a domain.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct JoinedView {
-    #[serde(flatten)]
-    membership: MembershipView,
-    /// Whether the account was created rather than taken over.
-    created: bool,
-    /// The principal that signed in with a Kerberos ticket to verify the join.
-    proven: String,
-    /// The keytab entries, without their keys.
-    keytab: Vec<String>,
-    /// The domain's trust relationships, one per line. Each trusted domain needs a source of its
-    /// own.
-    trusts: Vec<String>,
-    /// Warnings for the administrator.
-    warnings: Vec<String>,
 }
 
 /// Options for changing the machine account's password.
@@ -234,48 +80,6 @@ pub(crate) struct RotationParams {
     /// need new tickets.
     #[serde(default)]
     now: bool,
-}
-
-/// The result of changing the machine account's password.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct RotatedView {
-    /// The previous key version.
-    before: u32,
-    /// The new key version.
-    after: u32,
-    /// The time until which tickets for the previous key are accepted, in milliseconds since the
-    /// Unix epoch.
-    overlap_until: u64,
-}
-
-/// Options for leaving a domain.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct LeaveInput {
-    /// The administrator who deletes the machine account. If omitted, the account stays in the
-    /// directory.
-    #[serde(default)]
-    by: Option<AdministratorInput>,
-    /// Disables the source but keeps it, and leaves its accounts unchanged. Otherwise the accounts
-    /// are disabled and keep their mail.
-    #[serde(default)]
-    keep_source: bool,
-}
-
-/// A request to register service principal names.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct NamesInput {
-    #[serde(flatten)]
-    by: AdministratorInput,
-    /// Host names that clients use besides those of the nodes. If omitted, they are unchanged.
-    #[serde(default)]
-    names: Option<Vec<String>>,
-}
-
-/// Steps that were not completed, and notes for the administrator.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct NotesView {
-    /// One sentence or name each.
-    notes: Vec<String>,
 }
 
 /// The machine account for which to generate commands.
@@ -292,43 +96,18 @@ pub(crate) struct CommandsQuery {
     names: String,
 }
 
-/// Commands for a domain administrator, for use when this cluster may not create its own account.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CommandsView {
-    /// Where to run the commands.
-    title: &'static str,
-    /// The commands, one per line.
-    lines: Vec<String>,
-}
-
-/// The result of one check of the authentication set-up.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct FindingView {
-    /// The name of the check.
-    check: &'static str,
-    /// The directory that was checked; empty for the node itself.
-    directory: String,
-    /// `ok`, `warning` or `failed`.
-    verdict: &'static str,
-    /// The finding.
-    detail: String,
-    /// The suggested remedy; empty if the check passed.
-    remedy: String,
-}
-
-impl FindingView {
-    fn from_finding(finding: DoctorFinding) -> Self {
-        Self {
-            check: finding.check,
-            directory: finding.directory,
-            verdict: match finding.verdict {
-                CheckStatus::Ok => "ok",
-                CheckStatus::Warning => "warning",
-                CheckStatus::Failed => "failed",
-            },
-            detail: finding.detail,
-            remedy: finding.remedy,
+fn finding_view(finding: DoctorFinding) -> FindingView {
+    FindingView {
+        check: finding.check.to_owned(),
+        directory: finding.directory,
+        verdict: match finding.verdict {
+            CheckStatus::Ok => "ok",
+            CheckStatus::Warning => "warning",
+            CheckStatus::Failed => "failed",
         }
+        .to_owned(),
+        detail: finding.detail,
+        remedy: finding.remedy,
     }
 }
 
@@ -394,13 +173,7 @@ fn classify_join_error(error: &JoinError) -> (StatusCode, &'static str, Option<&
 pub(crate) async fn list_directories(
     State(context): State<Arc<HttpContext>>,
 ) -> Json<Vec<MembershipView>> {
-    Json(
-        open_membership(&context)
-            .machine_accounts()
-            .into_iter()
-            .map(MembershipView::from_member)
-            .collect(),
-    )
+    Json(open_membership(&context).machine_accounts().into_iter().map(membership_view).collect())
 }
 
 /// Discovers a directory and checks its controllers, clock and certificate. No password is sent.
@@ -411,7 +184,7 @@ pub(crate) async fn probe_directory(
     Input(location): Input<DirectoryLocation>,
 ) -> Result<Json<DirectoryProbeView>, Problem> {
     let now = context.env.clock.now();
-    let target = location.target()?;
+    let target = join_target(&location)?;
     let probe = join::probe_domain(&target, now).await.map_err(|e| problem(e.into()))?;
     let trusts = open_membership(&context).trusts(&target.domain).await;
     Ok(Json(DirectoryProbeView {
@@ -442,8 +215,8 @@ pub(crate) async fn join_directory(
     Input(input): Input<JoinInput>,
 ) -> Result<(StatusCode, Json<JoinedView>), Problem> {
     let request = membership::JoinRequest {
-        target: input.place.target()?,
-        administrator: input.by.administrator()?,
+        target: join_target(&input.place)?,
+        administrator: credentials(input.by)?,
         mail_domain: input.mail_domain.map(DomainId),
         computer: validate::line("computer", &input.computer)?,
         ou: validate::line("ou", &input.ou)?,
@@ -455,7 +228,7 @@ pub(crate) async fn join_directory(
     Ok((
         StatusCode::CREATED,
         Json(JoinedView {
-            membership: MembershipView::from_member(member),
+            membership: membership_view(member),
             created: report.created,
             proven: report.test_principal,
             keytab: report.keytab,
@@ -495,7 +268,7 @@ pub(crate) async fn set_directory_names(
     Input(input): Input<NamesInput>,
 ) -> Result<Json<NotesView>, Problem> {
     let names = input.names.as_deref().map(|names| hosts("names", names)).transpose()?;
-    let administrator = input.by.administrator()?;
+    let administrator = credentials(input.by)?;
     let membership = open_membership(&context);
     let set = membership.set_names(caller.actor, SourceId(id), &administrator, names).await;
     Ok(Json(NotesView { notes: set.map_err(problem)? }))
@@ -510,7 +283,7 @@ pub(crate) async fn leave_directory(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<LeaveInput>,
 ) -> Result<Json<NotesView>, Problem> {
-    let by = input.by.map(AdministratorInput::administrator).transpose()?;
+    let by = input.by.map(credentials).transpose()?;
     let left =
         open_membership(&context).leave(caller.actor, SourceId(id), by, input.keep_source).await;
     Ok(Json(NotesView { notes: left.map_err(problem)? }))
@@ -529,7 +302,8 @@ pub(crate) async fn directory_commands(
     let names: Vec<String> = query.names.split(',').map(str::to_owned).collect();
     let hosts = open_membership(&context).hosts(&hosts("names", &names)?);
     let commands = join::keytab_commands(&domain, &account, &hosts, &services());
-    let view = |join::KeytabCommands { title, lines }| CommandsView { title, lines };
+    let view =
+        |join::KeytabCommands { title, lines }| CommandsView { title: title.to_owned(), lines };
     Ok(Json(commands.into_iter().map(view).collect()))
 }
 
@@ -539,7 +313,7 @@ pub(crate) async fn directory_commands(
     responses((status = 200, body = Vec<FindingView>)))]
 pub(crate) async fn doctor(State(context): State<Arc<HttpContext>>) -> Json<Vec<FindingView>> {
     let findings = open_membership(&context).doctor().await;
-    Json(findings.into_iter().map(FindingView::from_finding).collect())
+    Json(findings.into_iter().map(finding_view).collect())
 }
 
 /// Validates host names, which become part of commands and principals.

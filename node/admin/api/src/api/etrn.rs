@@ -3,61 +3,12 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_api_types::RelayTest;
+use posthouse_api_types::{EtrnServerInput, EtrnServerView, RelayTest};
 use posthouse_directory::{Change, EtrnServer, name};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::relay::{RelayInput, RelayView, apply_audited};
+use super::relay::{apply_audited, validate_relay};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
-
-/// A server that is polled with ETRN, and its schedule.
-#[derive(Serialize, ToSchema)]
-#[schema(as = PickupView)]
-pub(crate) struct EtrnServerView {
-    /// The ID of the entry.
-    id: Uuid,
-    /// The server.
-    server: RelayView,
-    /// The domains whose queued mail is requested.
-    domains: Vec<String>,
-    /// The polling interval in minutes.
-    every: u32,
-    /// The name of the time range in which the server is polled; empty for always.
-    during: String,
-    /// A description for administrators.
-    description: String,
-    /// Whether polling is disabled.
-    disabled: bool,
-}
-
-/// A server to poll with ETRN.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = PickupInput)]
-pub(crate) struct EtrnServerInput {
-    /// The server.
-    server: RelayInput,
-    /// The domains whose queued mail is requested.
-    domains: Vec<String>,
-    /// The polling interval in minutes.
-    #[serde(default = "often")]
-    every: u32,
-    /// The name of the time range in which the server is polled; empty for always.
-    #[serde(default)]
-    during: String,
-    /// A description for administrators.
-    #[serde(default)]
-    description: String,
-    /// Whether polling is disabled.
-    #[serde(default)]
-    disabled: bool,
-}
-
-fn often() -> u32 {
-    15
-}
 
 fn view((id, etrn): (Uuid, EtrnServer)) -> EtrnServerView {
     let EtrnServer { server, domains, interval_minutes, during, description, disabled } = etrn;
@@ -72,39 +23,35 @@ fn view((id, etrn): (Uuid, EtrnServer)) -> EtrnServerView {
     }
 }
 
-impl EtrnServerInput {
-    fn validate(
-        self,
-        context: &HttpContext,
-        before: Option<EtrnServer>,
-    ) -> Result<EtrnServer, Problem> {
-        let server = self.server.relay(context, before.map(|before| before.server))?;
-        let server = server.ok_or_else(|| Problem::invalid("host", "which server is asked?"))?;
-        let mut domains = Vec::new();
-        for text in self.domains.iter().map(|text| text.trim()).filter(|text| !text.is_empty()) {
-            domains.push(name::domain(text).ok_or_else(|| {
-                Problem::invalid("domains", format!("{text:?} is no domain such as example.com"))
-            })?);
-        }
-        if !(1..=EtrnServer::MAX_DOMAINS).contains(&domains.len()) {
-            let text = format!(
-                "name the domains whose mail waits there, {} at most",
-                EtrnServer::MAX_DOMAINS
-            );
-            return Err(Problem::invalid("domains", text));
-        }
-        if !(1..=24 * 60).contains(&self.every) {
-            return Err(Problem::invalid("every", "between 1 and 1440 minutes"));
-        }
-        let during = self.during.trim().to_lowercase();
-        if !during.is_empty() && context.directory.time_range(&during)?.is_none() {
-            return Err(Problem::invalid("during", format!("there are no times called {during}"))
-                .remedy("Give them a name on the page Networks and times first.".to_owned()));
-        }
-        let description = validate::line("description", &self.description)?;
-        let (interval_minutes, disabled) = (self.every, self.disabled);
-        Ok(EtrnServer { server, domains, interval_minutes, during, description, disabled })
+fn validate_server(
+    context: &HttpContext,
+    input: EtrnServerInput,
+    before: Option<EtrnServer>,
+) -> Result<EtrnServer, Problem> {
+    let server = validate_relay(context, input.server, before.map(|before| before.server))?;
+    let server = server.ok_or_else(|| Problem::invalid("host", "which server is asked?"))?;
+    let mut domains = Vec::new();
+    for text in input.domains.iter().map(|text| text.trim()).filter(|text| !text.is_empty()) {
+        domains.push(name::domain(text).ok_or_else(|| {
+            Problem::invalid("domains", format!("{text:?} is no domain such as example.com"))
+        })?);
     }
+    if !(1..=EtrnServer::MAX_DOMAINS).contains(&domains.len()) {
+        let text =
+            format!("name the domains whose mail waits there, {} at most", EtrnServer::MAX_DOMAINS);
+        return Err(Problem::invalid("domains", text));
+    }
+    if !(1..=24 * 60).contains(&input.every) {
+        return Err(Problem::invalid("every", "between 1 and 1440 minutes"));
+    }
+    let during = input.during.trim().to_lowercase();
+    if !during.is_empty() && context.directory.time_range(&during)?.is_none() {
+        return Err(Problem::invalid("during", format!("there are no times called {during}"))
+            .remedy("Give them a name on the page Networks and times first.".to_owned()));
+    }
+    let description = validate::line("description", &input.description)?;
+    let (interval_minutes, disabled) = (input.every, input.disabled);
+    Ok(EtrnServer { server, domains, interval_minutes, during, description, disabled })
 }
 
 async fn put(
@@ -113,7 +60,7 @@ async fn put(
     id: Uuid,
     input: EtrnServerInput,
 ) -> Result<Json<EtrnServerView>, Problem> {
-    let etrn = input.validate(context, context.directory.get(id).ok().flatten())?;
+    let etrn = validate_server(context, input, context.directory.get(id).ok().flatten())?;
     let text = format!("mail of {} waits at {}", etrn.domains.join(", "), etrn.server.host);
     apply_audited(context, caller, Change::put(id, &etrn), text).await?;
     Ok(Json(view((id, etrn))))

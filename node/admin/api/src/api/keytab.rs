@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State};
-use serde::{Deserialize, Serialize};
+use posthouse_api_types::KeysInput;
+use serde::Serialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
@@ -37,20 +38,6 @@ pub(crate) async fn put_keytab(
     Ok(Json(KeytabView { entries }))
 }
 
-/// A request to create service keys.
-// This type holds a secret, so it must not implement `Debug`.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct KeysInput {
-    #[serde(flatten)]
-    by: domain_join::AdministratorInput,
-    /// Host names that clients use besides those of the nodes.
-    #[serde(default)]
-    names: Vec<String>,
-    /// Whether existing keys are replaced. Tickets for the previous keys are then rejected.
-    #[serde(default)]
-    replace: bool,
-}
-
 /// Creates and installs keys for the services of this cluster. For Open Directory, give the
 /// credentials of a realm administrator. For Active Directory, give those of the user account that
 /// holds the service principal names, whose keys are then used.
@@ -63,7 +50,8 @@ pub(crate) async fn make_keys(
     Input(input): Input<KeysInput>,
 ) -> Result<Json<KeytabView>, Problem> {
     let source = sources::find(&context, id)?.id;
-    let (by, names) = (input.by.administrator()?, domain_join::hosts("names", &input.names)?);
+    let (by, names) =
+        (domain_join::credentials(input.by)?, domain_join::hosts("names", &input.names)?);
     let created = domain_join::open_membership(&context)
         .create_service_keys(caller.actor, source, by, names, input.replace)
         .await;

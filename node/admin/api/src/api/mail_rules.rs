@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::UserRulesView;
 use posthouse_directory::{Account, Actor, Change};
 use posthouse_filter::rules::{
     self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
@@ -22,19 +23,6 @@ pub(crate) struct MailRules {
     /// The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
     /// junk or rejects it.
     rules: Vec<MailRule>,
-}
-
-/// A user's mail rules.
-#[derive(Serialize, ToSchema)]
-#[schema(as = SortingView)]
-pub(crate) struct UserRulesView {
-    /// The rules and the out-of-office reply; empty if a hand-written script is active.
-    rules: UserRules,
-    /// The name of the active script if the web UI did not generate it or it was edited by hand;
-    /// otherwise empty.
-    by_hand: String,
-    /// The text of that script.
-    text: String,
 }
 
 async fn set_senders(

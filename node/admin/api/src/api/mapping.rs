@@ -1,222 +1,28 @@
 //! The mapping of a source: attributes, filters and selected entries. A mapping can be previewed on
 //! a real entry before it is applied.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_api_types::SourceEntryPreview;
+use posthouse_api_types::{
+    ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, SourceEntryPreview,
+};
 use posthouse_directory::{
     AccountEntry, AccountOriginView, AccountStateView, Change, DocumentSpace, SourceKind,
     SourceSpec,
 };
 use posthouse_sources::{
-    PasswordChange, SelectionMode, SourceOptions,
+    SelectionMode, SourceOptions,
     options::{CLASSES, EffectiveOptions, FIELDS, Field, format_key},
 };
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::sources::{find, sync_error};
+use super::sources::{
+    find,
+    options::{from_mapping, to_mapping},
+    sync_error,
+};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
-
-/// Which entries are mapped.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum ModeName {
-    /// All entries that match the filters.
-    #[default]
-    All,
-    /// Only the selected entries.
-    Chosen,
-}
-
-/// The customised parts of a source's mapping. Everything else uses the defaults for its kind of
-/// directory.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct MappingInput {
-    /// The attributes for each field. The first one with a value is used, and an empty list leaves
-    /// the field empty.
-    #[serde(default)]
-    attributes: BTreeMap<String, Vec<String>>,
-    /// The LDAP filter for each class. An empty filter maps no entries of that class. Not supported
-    /// for Active Directory.
-    #[serde(default)]
-    filters: BTreeMap<String, String>,
-    /// The search bases. If the list is empty, the base of the source is used. Not supported for
-    /// Active Directory.
-    #[serde(default)]
-    bases: Vec<String>,
-    /// The Kerberos realm. If empty, the directory's domain in upper case is used.
-    #[serde(default)]
-    realm: String,
-    /// Which entries are mapped.
-    #[serde(default)]
-    mode: ModeName,
-    /// The keys of the users, groups and other entries that are mapped in `chosen` mode. Selecting
-    /// a group includes all its members.
-    #[serde(default)]
-    chosen: Vec<String>,
-    /// How users' password changes are sent to the directory.
-    #[serde(default)]
-    password_change: PasswordChangeName,
-    /// The number of hours for which cached passwords are accepted while the directory is
-    /// unreachable; 0 disables the cache. If omitted, the global setting applies.
-    #[serde(default)]
-    cached_passwords_hours: Option<u64>,
-}
-
-/// How the password changes of a source's users are sent to the directory.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum PasswordChangeName {
-    /// The method depends on the kind of directory.
-    #[default]
-    Auto,
-    /// Through LDAP.
-    Ldap,
-    /// Through the KDC (kpasswd).
-    Kerberos,
-    /// Password changes are disabled.
-    Never,
-}
-
-impl From<PasswordChangeName> for PasswordChange {
-    fn from(name: PasswordChangeName) -> Self {
-        match name {
-            PasswordChangeName::Auto => Self::Auto,
-            PasswordChangeName::Ldap => Self::Ldap,
-            PasswordChangeName::Kerberos => Self::Kerberos,
-            PasswordChangeName::Never => Self::Never,
-        }
-    }
-}
-
-impl From<PasswordChange> for PasswordChangeName {
-    fn from(change: PasswordChange) -> Self {
-        match change {
-            PasswordChange::Auto => Self::Auto,
-            PasswordChange::Ldap => Self::Ldap,
-            PasswordChange::Kerberos => Self::Kerberos,
-            PasswordChange::Never => Self::Never,
-        }
-    }
-}
-
-/// The mapping of one field.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct FieldView {
-    /// The field name.
-    name: &'static str,
-    /// A description of the field.
-    description: &'static str,
-    /// The default attributes for this kind of directory.
-    defaults: Vec<&'static str>,
-    /// The attributes in use.
-    attributes: Vec<String>,
-}
-
-/// The mapping of one class of entries.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ClassView {
-    /// The class name.
-    name: &'static str,
-    /// The default filter for this kind of directory; empty if no entries are mapped.
-    default: &'static str,
-    /// The filter in use.
-    filter: String,
-}
-
-/// The mapping of a source.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct MappingView {
-    /// The customised values.
-    mapping: MappingInput,
-    /// All fields that can be changed.
-    fields: Vec<FieldView>,
-    /// All classes; empty for Active Directory, whose classes are fixed.
-    classes: Vec<ClassView>,
-    /// The reason why the stored mapping is unusable; empty if it is valid.
-    problem: String,
-}
-
-/// An entry on which to preview a mapping.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct EntryInput {
-    /// Login name, address, name, key or distinguished name.
-    entry: String,
-    /// The mapping to preview. The default is the stored mapping.
-    #[serde(default)]
-    mapping: Option<MappingInput>,
-}
-
-/// Accounts to select or deselect.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct ChooseInput {
-    /// Login name, address, name, key or distinguished name of each.
-    entries: Vec<String>,
-    /// Deselects the accounts.
-    #[serde(default)]
-    remove: bool,
-}
-
-impl MappingInput {
-    /// Validates the mapping for the given kind of directory.
-    pub(crate) fn options(&self, kind: SourceKind) -> Result<SourceOptions, Problem> {
-        let trimmed = |text: &String| text.trim().to_owned();
-        let list = |list: &Vec<String>| -> Vec<String> {
-            list.iter().map(trimmed).filter(|text| !text.is_empty()).collect()
-        };
-        let options = SourceOptions {
-            attributes: self.attributes.iter().map(|(name, a)| (name.clone(), list(a))).collect(),
-            filters: self.filters.iter().map(|(name, f)| (name.clone(), trimmed(f))).collect(),
-            bases: list(&self.bases),
-            realm: trimmed(&self.realm),
-            mode: match self.mode {
-                ModeName::All => SelectionMode::All,
-                ModeName::Chosen => SelectionMode::Chosen,
-            },
-            chosen: list(&self.chosen),
-            password_change: self.password_change.into(),
-            cached_passwords_hours: self.cached_passwords_hours,
-        };
-        options.validate(kind).map_err(|bad| Problem::invalid("mapping", bad.to_string()))?;
-        let fixed = |name: &&String| {
-            FIELDS.iter().any(|row| row.name == name.as_str() && !row.is_editable(kind))
-        };
-        let unused = match kind == SourceKind::ActiveDirectory {
-            true if !options.bases.is_empty() => Some("bases"),
-            true if !options.filters.is_empty() => Some("filters"),
-            _ => options.attributes.keys().find(fixed).map(String::as_str),
-        };
-        match unused {
-            Some(name) => {
-                let text = format!("{name} cannot be set for this kind of directory");
-                Err(Problem::invalid("mapping", text))
-            }
-            None => Ok(options),
-        }
-    }
-}
-
-impl From<&SourceOptions> for MappingInput {
-    fn from(options: &SourceOptions) -> Self {
-        Self {
-            attributes: options.attributes.clone(),
-            filters: options.filters.clone(),
-            bases: options.bases.clone(),
-            realm: options.realm.clone(),
-            mode: match options.mode {
-                SelectionMode::All => ModeName::All,
-                SelectionMode::Chosen => ModeName::Chosen,
-            },
-            chosen: options.chosen.clone(),
-            password_change: options.password_change.into(),
-            cached_passwords_hours: options.cached_passwords_hours,
-        }
-    }
-}
 
 fn view(context: &HttpContext, spec: &SourceSpec) -> MappingView {
     let (given, problem) = match SourceOptions::load(&context.directory, spec.id) {
@@ -229,19 +35,19 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> MappingView {
     let options = EffectiveOptions::new(spec.kind, given.clone());
     let attributes = |field: Field| options.attributes(field).into_iter().map(str::to_owned);
     let fields = FIELDS.iter().filter(|row| row.is_editable(spec.kind)).map(|row| FieldView {
-        name: row.name,
-        description: row.description,
-        defaults: row.defaults(spec.kind).to_vec(),
+        name: row.name.to_owned(),
+        description: row.description.to_owned(),
+        defaults: row.defaults(spec.kind).iter().map(|&name| name.to_owned()).collect(),
         attributes: attributes(row.field).collect(),
     });
     let classes = CLASSES.iter().filter(|_| spec.kind != SourceKind::ActiveDirectory);
     let classes = classes.map(|row| ClassView {
-        name: row.name,
-        default: row.default_filter(spec.kind),
+        name: row.name.to_owned(),
+        default: row.default_filter(spec.kind).to_owned(),
         filter: options.filter(row.class).unwrap_or_default().to_owned(),
     });
     MappingView {
-        mapping: (&given).into(),
+        mapping: to_mapping(&given),
         fields: fields.collect(),
         classes: classes.collect(),
         problem,
@@ -288,7 +94,7 @@ pub(crate) async fn set_mapping(
     Input(input): Input<MappingInput>,
 ) -> Result<Json<MappingView>, Problem> {
     let spec = find(&context, id)?;
-    store(&context, &caller, &spec, &input.options(spec.kind)?).await?;
+    store(&context, &caller, &spec, &from_mapping(&input, spec.kind)?).await?;
     Ok(Json(view(&context, &spec)))
 }
 
@@ -302,7 +108,7 @@ pub(crate) async fn preview_entry(
 ) -> Result<Json<SourceEntryPreview>, Problem> {
     let spec = find(&context, id)?;
     let options = match &input.mapping {
-        Some(mapping) => mapping.options(spec.kind)?,
+        Some(mapping) => from_mapping(mapping, spec.kind)?,
         None => stored_options(&context, &spec)?,
     };
     fetch_preview(&context, &spec, options, &input.entry).await.map(Json)

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_api_types::{
-    Correction, DnsRecordView, LogLines, LogSearch, MailCount, MailReport, MessageList,
-    MessageSearch,
+    Correction, DnsRecords, LogLines, LogSearch, MailCount, MailReport, MessageList, MessageSearch,
+    SpamTrainingInput,
 };
 use posthouse_directory::Change;
 use serde::Deserialize;
@@ -79,13 +79,6 @@ pub(crate) struct MailReports {
     items: Vec<MailReport>,
 }
 
-/// The DNS records that a domain needs.
-#[derive(serde::Serialize, ToSchema)]
-pub(crate) struct DnsRecords {
-    /// The records, each with its current value in DNS.
-    items: Vec<DnsRecordView>,
-}
-
 /// Tracks messages across all nodes, newest first: whether they were accepted, rejected or sent,
 /// and why.
 #[utoipa::path(get, path = "/messages", tag = "mail", params(MessageFilter),
@@ -139,15 +132,6 @@ pub(crate) async fn mail_reports(
     let now = context.env.clock.now().seconds();
     let since = now.saturating_sub(days.clamp(1, 400) * 24 * 3600);
     Json(MailReports { items: context.mail.reports(since).await })
-}
-
-/// The correct classification of a message.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = MessageOpinion)]
-pub(crate) struct SpamTrainingInput {
-    /// True for spam that was missed, false for legitimate mail that was classified as spam.
-    spam: bool,
 }
 
 /// Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.

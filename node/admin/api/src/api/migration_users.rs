@@ -3,116 +3,16 @@
 use std::{collections::HashSet, sync::Arc};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{
+    FoundOwner, FoundOwners, MigrationCutoverInput, MigrationRunInput, MigrationUserInput,
+    MigrationUserList, MigrationUserView, MigrationUsersInput,
+};
 use posthouse_directory::{Account, AccountId, Change, DomainId};
-use posthouse_migration::{MigrationJob, MigrationReport, MigrationUser, NewMigrationUser};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use posthouse_migration::{MigrationReport, MigrationUser, NewMigrationUser};
 use uuid::Uuid;
-use zeroize::Zeroizing;
 
 use super::{domains, migrations::migrations};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
-
-/// A user in a migration.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Mover)]
-pub(crate) struct MigrationUserView {
-    #[serde(flatten)]
-    person: MigrationUser,
-    /// The local address.
-    address: String,
-    /// The display name.
-    name: String,
-    /// The local domain.
-    domain: Uuid,
-    /// Whether incoming mail is forwarded to the old server.
-    mail_goes_there: bool,
-}
-
-/// The users of a migration.
-#[derive(Serialize, ToSchema)]
-#[schema(as = MoverList)]
-pub(crate) struct MigrationUserList {
-    /// The users, sorted by address.
-    items: Vec<MigrationUserView>,
-}
-
-/// A user to migrate.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = MoverInput)]
-pub(crate) struct MigrationUserInput {
-    /// The local user: ID, name or address.
-    user: String,
-    /// The login name on the old server. If omitted, it is unchanged or defaults to the local
-    /// address.
-    #[serde(default)]
-    login: String,
-    /// The user's password on the old server. If omitted, it is unchanged; an empty string removes
-    /// it.
-    #[schema(value_type = Option<String>)]
-    password: Option<Zeroizing<String>>,
-}
-
-/// Users to add or update.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = MoversInput)]
-pub(crate) struct MigrationUsersInput {
-    /// Individual users.
-    #[serde(default)]
-    people: Vec<MigrationUserInput>,
-    /// Also adds all users of this domain.
-    domain: Option<Uuid>,
-    /// Whether the users of `domain` sign in to the old server with their names rather than their
-    /// addresses.
-    #[serde(default)]
-    short_names: bool,
-}
-
-/// A run to start.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = MoversRun)]
-pub(crate) struct MigrationRunInput {
-    /// The kind of run.
-    job: MigrationJob,
-    /// The users to process. The default is all users.
-    users: Option<Vec<Uuid>>,
-}
-
-/// The users to switch over. If neither `users` nor `domain` is given, all users are switched.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-#[schema(as = MoversSwitch)]
-pub(crate) struct MigrationCutoverInput {
-    /// Switches these users.
-    users: Option<Vec<Uuid>>,
-    /// Switches all users of this domain.
-    domain: Option<Uuid>,
-    /// Switches the users back to the old server.
-    back: bool,
-}
-
-/// An owner of files at a migration source.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct FoundOwner {
-    /// The name at the source.
-    login: String,
-    /// The owner's directories and files.
-    paths: Vec<String>,
-    /// The local user with this name or address.
-    user: Option<String>,
-}
-
-/// The owners of files at the sources of a migration.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct FoundOwners {
-    /// The owners, sorted by name.
-    items: Vec<FoundOwner>,
-    /// The locations that could not be read.
-    problems: Vec<String>,
-}
 
 fn find_user(context: &HttpContext, name: &str) -> Option<Arc<Account>> {
     let directory = &context.directory;

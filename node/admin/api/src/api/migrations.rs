@@ -3,36 +3,12 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_migration::{
-    MigrationError, MigrationPlan, MigrationSettings, MigrationSource, Migrations,
-};
+use posthouse_api_types::{MigrationInput, MigrationList};
+use posthouse_migration::{MigrationError, MigrationPlan, MigrationSource, Migrations};
 use posthouse_remote_storage::StorageLocation;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
-use zeroize::Zeroizing;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
-
-/// All migrations.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct MigrationList {
-    /// The migrations, oldest first.
-    items: Vec<MigrationPlan>,
-}
-
-/// A migration to create or update.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct MigrationInput {
-    /// The migration settings.
-    settings: MigrationSettings,
-    /// For each origin, the administrator's password or the secret of its storage location. `null`
-    /// keeps the stored value for the same address.
-    #[serde(default)]
-    #[schema(value_type = Vec<Option<String>>)]
-    passwords: Vec<Option<Zeroizing<String>>>,
-}
 
 impl From<MigrationError> for Problem {
     fn from(error: MigrationError) -> Self {

@@ -3,43 +3,10 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 use posthouse_directory::{NetworkGroup, network_group_names};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
-
-/// A network group.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct NetworkGroupView {
-    /// The group name, without `@`.
-    name: String,
-    /// Comma-separated networks, addresses and other groups.
-    networks: String,
-    /// A description for administrators.
-    description: String,
-    /// The settings, rules, lists and groups that refer to this group.
-    used_by: Vec<String>,
-}
-
-/// All network groups.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct NetworkGroups {
-    /// The groups, sorted by name.
-    items: Vec<NetworkGroupView>,
-}
-
-/// The contents of a network group.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct NetworkGroupInput {
-    /// Comma-separated networks such as `192.0.2.0/24`, addresses, and other groups such as
-    /// `@office`.
-    networks: String,
-    /// A description for administrators.
-    #[serde(default)]
-    description: String,
-}
 
 /// Checks that a list of networks is well-formed and that all groups in it exist.
 pub(super) fn check(context: &HttpContext, networks: &str) -> Result<(), Problem> {

@@ -3,11 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{QueueEntry, QueueRecipient};
 use posthouse_cluster::GroupId;
 use posthouse_directory::Change;
 use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use crate::{
     Caller, HttpContext, Problem,
@@ -34,52 +35,22 @@ impl QueuePage {
     }
 }
 
-/// A message in the queue.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct QueueEntry {
-    /// The queue ID.
-    id: u64,
-    /// When the message was accepted, in milliseconds since the Unix epoch.
-    accepted: u64,
-    /// The earliest time of the next delivery attempt.
-    due: u64,
-    /// The envelope sender; empty for bounces and other DSNs.
-    sender: String,
-    /// Size in bytes.
-    size: u32,
-    /// The recipients to whom delivery is pending.
-    recipients: Vec<QueueRecipient>,
-}
-
-/// A recipient of a message in the queue.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct QueueRecipient {
-    /// The recipient's address.
-    address: String,
-    /// The number of delivery attempts so far.
-    attempts: u32,
-    /// The last response from the next hop.
-    last_error: Option<String>,
-}
-
-impl From<SpoolEntry> for QueueEntry {
-    fn from(entry: SpoolEntry) -> Self {
-        Self {
-            id: entry.id.0,
-            accepted: entry.accepted.0,
-            due: entry.due.0,
-            sender: entry.envelope.sender,
-            size: entry.size,
-            recipients: entry
-                .recipients
-                .into_iter()
-                .map(|recipient| QueueRecipient {
-                    address: recipient.recipient.address,
-                    attempts: recipient.attempts,
-                    last_error: recipient.last_error,
-                })
-                .collect(),
-        }
+fn view(entry: SpoolEntry) -> QueueEntry {
+    QueueEntry {
+        id: entry.id.0,
+        accepted: entry.accepted.0,
+        due: entry.due.0,
+        sender: entry.envelope.sender,
+        size: entry.size,
+        recipients: entry
+            .recipients
+            .into_iter()
+            .map(|recipient| QueueRecipient {
+                address: recipient.recipient.address,
+                attempts: recipient.attempts,
+                last_error: recipient.last_error,
+            })
+            .collect(),
     }
 }
 
@@ -156,7 +127,7 @@ pub(crate) async fn list_queue(
 ) -> Result<Json<Vec<QueueEntry>>, Problem> {
     let limit = page.limit.min(QueuePage::MAX);
     let entries = entries(&context, SpoolId(page.after), limit).await?;
-    Ok(Json(entries.into_iter().map(QueueEntry::from).collect()))
+    Ok(Json(entries.into_iter().map(view).collect()))
 }
 
 /// Retries all queued messages now.

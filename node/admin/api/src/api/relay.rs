@@ -4,149 +4,67 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_api_types::RelayTest;
+use posthouse_api_types::{
+    DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView,
+};
 use posthouse_directory::{Change, DomainId, Relay, RelayDkim, RelayTls, name};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::domains;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
-/// The TLS mode of the connection.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-#[schema(as = Protection)]
-pub(crate) enum RelayTlsMode {
-    /// Mandatory STARTTLS.
-    #[default]
-    StartTls,
-    /// Implicit TLS.
-    Tls,
-    /// No encryption, for a server on the same network.
-    None,
-}
-
-/// The DKIM signatures that are added to mail sent through a relay host: `both` (RSA and Ed25519), `rsa` (one RSA signature that does
-/// not cover Date and Message-ID, as Amazon SES requires) or `none`.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum DkimSignatures {
-    Both,
-    Rsa,
-    None,
-}
-
-/// A relay host, without its password.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct RelayView {
-    /// The host name; empty if no relay host is set.
-    host: String,
-    /// The port.
-    port: u16,
-    /// The TLS mode.
-    tls: RelayTlsMode,
-    /// The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used.
-    ca: String,
-    /// The user name for SMTP authentication; empty for no authentication.
-    user: String,
-    /// The DKIM signatures that are added to mail sent through this host.
-    dkim: DkimSignatures,
-}
-
-/// A relay host to be set.
-#[derive(Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-#[derive(Default)]
-pub(crate) struct RelayInput {
-    /// The host name, which the certificate must match. If empty, mail goes directly to the MX
-    /// hosts of the recipient domains.
-    host: String,
-    /// The port. The default is 465 for `tls`, 587 with authentication, and otherwise 25.
-    port: Option<u16>,
-    /// The TLS mode.
-    tls: RelayTlsMode,
-    /// The CAs that may issue the host's certificate (PEM). If empty, the system's CAs are used.
-    ca: String,
-    /// The user name for SMTP authentication; empty for no authentication.
-    user: String,
-    /// The password. If omitted, the stored password is kept.
-    password: Option<String>,
-    /// The DKIM signatures to add. If the field is omitted, the stored value is kept; a new relay host starts with `rsa`. The field
-    /// does not apply to ETRN servers, to which no mail is sent.
-    dkim: Option<DkimSignatures>,
-}
-
 fn view(relay: Option<Relay>) -> Json<RelayView> {
     Json(relay.unwrap_or_default().into())
 }
 
-impl From<Relay> for RelayView {
-    fn from(relay: Relay) -> Self {
-        let Relay { host, port, tls, ca, user, dkim, .. } = relay;
-        let tls = match tls {
-            RelayTls::StartTls => RelayTlsMode::StartTls,
-            RelayTls::Tls => RelayTlsMode::Tls,
-            RelayTls::None => RelayTlsMode::None,
-        };
-        let dkim = match dkim {
-            RelayDkim::Both => DkimSignatures::Both,
-            RelayDkim::Rsa => DkimSignatures::Rsa,
-            RelayDkim::None => DkimSignatures::None,
-        };
-        Self { host, port, tls, ca, user, dkim }
+/// Validates a server and seals its password. Returns `None` if the host name is empty.
+pub(super) fn validate_relay(
+    context: &HttpContext,
+    input: RelayInput,
+    before: Option<Relay>,
+) -> Result<Option<Relay>, Problem> {
+    if input.host.trim().is_empty() {
+        return Ok(None);
     }
-}
-
-impl RelayInput {
-    pub(super) fn relay(
-        self,
-        context: &HttpContext,
-        before: Option<Relay>,
-    ) -> Result<Option<Relay>, Problem> {
-        if self.host.trim().is_empty() {
-            return Ok(None);
+    let (user, ca) = (validate::line("user", &input.user)?, validate::text("ca", &input.ca)?);
+    let is_host = |text: &str| {
+        name::domain(text).or_else(|| Some(text.parse::<std::net::IpAddr>().ok()?.to_string()))
+    };
+    let host = is_host(input.host.trim()).ok_or_else(|| {
+        Problem::invalid("host", "this is no host name such as mail.provider.example")
+    })?;
+    let tls = match input.tls {
+        RelayTlsMode::StartTls => RelayTls::StartTls,
+        RelayTlsMode::Tls => RelayTls::Tls,
+        RelayTlsMode::None if !user.is_empty() => {
+            let text = "a password needs a protected connection: choose tls or starttls";
+            return Err(Problem::invalid("tls", text));
         }
-        let (user, ca) = (validate::line("user", &self.user)?, validate::text("ca", &self.ca)?);
-        let is_host = |text: &str| {
-            name::domain(text).or_else(|| Some(text.parse::<std::net::IpAddr>().ok()?.to_string()))
-        };
-        let host = is_host(self.host.trim()).ok_or_else(|| {
-            Problem::invalid("host", "this is no host name such as mail.provider.example")
-        })?;
-        let tls = match self.tls {
-            RelayTlsMode::StartTls => RelayTls::StartTls,
-            RelayTlsMode::Tls => RelayTls::Tls,
-            RelayTlsMode::None if !user.is_empty() => {
-                let text = "a password needs a protected connection: choose tls or starttls";
-                return Err(Problem::invalid("tls", text));
-            }
-            RelayTlsMode::None => RelayTls::None,
-        };
-        let dkim = match self.dkim {
-            Some(DkimSignatures::Both) => RelayDkim::Both,
-            Some(DkimSignatures::Rsa) => RelayDkim::Rsa,
-            Some(DkimSignatures::None) => RelayDkim::None,
-            None => before.as_ref().map(|before| before.dkim).unwrap_or_default(),
-        };
-        let same = before.filter(|before| (&before.host, &before.user) == (&host, &user));
-        let password = match (self.password, same) {
-            _ if user.is_empty() => Vec::new(),
-            (Some(password), _) => context.auth.seal(Relay::SECRET_CONTEXT, password.as_bytes()),
-            // A stored password is reused only for the same host and user name.
-            (None, Some(before)) => before.password,
-            (None, None) => {
-                return Err(Problem::invalid("password", "the sign-on needs a password"));
-            }
-        };
-        let default_port = match (tls, user.is_empty()) {
-            (RelayTls::Tls, _) => 465,
-            (_, false) => 587,
-            (_, true) => 25,
-        };
-        let port = self.port.filter(|port| *port > 0).unwrap_or(default_port);
-        Ok(Some(Relay { host, port, tls, ca, user, password, dkim }))
-    }
+        RelayTlsMode::None => RelayTls::None,
+    };
+    let dkim = match input.dkim {
+        Some(DkimSignatures::Both) => RelayDkim::Both,
+        Some(DkimSignatures::Rsa) => RelayDkim::Rsa,
+        Some(DkimSignatures::None) => RelayDkim::None,
+        None => before.as_ref().map(|before| before.dkim).unwrap_or_default(),
+    };
+    let same = before.filter(|before| (&before.host, &before.user) == (&host, &user));
+    let password = match (input.password, same) {
+        _ if user.is_empty() => Vec::new(),
+        (Some(password), _) => context.auth.seal(Relay::SECRET_CONTEXT, password.as_bytes()),
+        // A stored password is reused only for the same host and user name.
+        (None, Some(before)) => before.password,
+        (None, None) => {
+            return Err(Problem::invalid("password", "the sign-on needs a password"));
+        }
+    };
+    let default_port = match (tls, user.is_empty()) {
+        (RelayTls::Tls, _) => 465,
+        (_, false) => 587,
+        (_, true) => 25,
+    };
+    let port = input.port.filter(|port| *port > 0).unwrap_or(default_port);
+    Ok(Some(Relay { host, port, tls, ca, user, password, dkim }))
 }
 
 /// Applies a change and writes `text` to the audit log, atomically.
@@ -166,7 +84,8 @@ async fn set(
     domain: Option<DomainId>,
     (scope, input): (&str, RelayInput),
 ) -> Result<Json<RelayView>, Problem> {
-    let relay = input.relay(context, context.directory.configured_relay(domain).ok().flatten())?;
+    let relay =
+        validate_relay(context, input, context.directory.configured_relay(domain).ok().flatten())?;
     let route = relay.as_ref().map_or_else(
         || "goes to the mail hosts of its domains".to_owned(),
         |relay| format!("goes by {}:{}", relay.host, relay.port),
@@ -174,18 +93,6 @@ async fn set(
     let text = format!("mail for outside{scope} {route}");
     apply_audited(context, caller, Relay::set(domain, relay.as_ref()), text).await?;
     Ok(view(context.directory.configured_relay(domain)?))
-}
-
-/// A relay host test.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct RelayTestInput {
-    /// Tests the relay host for this domain's senders. If omitted, the default relay host is
-    /// tested.
-    #[serde(default)]
-    domain: Option<Uuid>,
-    /// An external address. No mail is sent to it.
-    recipient: String,
 }
 
 /// Signs in to the configured relay host, checks whether it accepts a recipient and returns the
@@ -247,8 +154,11 @@ pub(crate) async fn set_split_domain_host(
     Input(input): Input<RelayInput>,
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    let relay =
-        input.relay(&context, context.directory.split_domain_host(domain.id).ok().flatten())?;
+    let relay = validate_relay(
+        &context,
+        input,
+        context.directory.split_domain_host(domain.id).ok().flatten(),
+    )?;
     let text = match &relay {
         Some(relay) => {
             format!("other recipients of {} are at {}:{}", domain.name, relay.host, relay.port)

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{RestoreList, SavedFolders};
 use posthouse_backup::restore::{
     RestoreChangePage, RestoreRequest, RestoreService, RestoreView,
-    browse::{self, SavedFolderView, SavedItemPage, SavedMailboxPage},
+    browse::{self, SavedItemPage, SavedMailboxPage},
 };
 use posthouse_directory::Change;
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use crate::{
@@ -56,20 +57,6 @@ pub(crate) struct PreviewRowParams {
     offset: usize,
     /// The maximum number of items, up to 1000. The default is 50.
     limit: Option<usize>,
-}
-
-/// The folders of a mailbox in a restore point.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SavedFolders {
-    /// The folders, with mail folders first.
-    items: Vec<SavedFolderView>,
-}
-
-/// A list of restores.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct RestoreList {
-    /// The restores, newest first.
-    items: Vec<RestoreView>,
 }
 
 fn restores(context: &HttpContext) -> RestoreService {

@@ -3,42 +3,12 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_directory::{Change, SETTINGS, SettingChange, SettingSpec, SettingType, key};
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use utoipa::ToSchema;
 
 use super::tls;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
-
-/// A setting.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SettingView {
-    /// The setting's name.
-    name: &'static str,
-    /// A description, including the unit.
-    description: String,
-    /// `bool`, `integer`, `text`, `choice`, `hosts`, `domain_addresses` or `networks`.
-    kind: &'static str,
-    /// The allowed values of a choice; empty for other kinds.
-    choices: &'static [&'static str],
-    /// The minimum value of an integer.
-    min: Option<u64>,
-    /// The maximum value of an integer, or the maximum length of a text in bytes.
-    max: Option<u64>,
-    /// The current value.
-    value: Value,
-    /// The default value.
-    default: Value,
-}
-
-/// A new value.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct SettingInput {
-    /// The value; `null` restores the default.
-    #[serde(default)]
-    value: Value,
-}
 
 fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     let (kind, min, max) = match spec.kind {
@@ -57,10 +27,10 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     let json = |text: &str| serde_json::from_str(text).unwrap_or(Value::Null);
     let default = json(spec.default);
     SettingView {
-        name: spec.name,
+        name: spec.name.to_owned(),
         description: spec.description.trim().to_owned(),
-        kind,
-        choices,
+        kind: kind.to_owned(),
+        choices: choices.iter().map(|&choice| choice.to_owned()).collect(),
         min,
         max,
         value: context.directory.setting(spec.name).map_or(default.clone(), |text| json(&text)),

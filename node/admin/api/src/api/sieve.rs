@@ -3,22 +3,13 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::ScriptText;
 use posthouse_directory::Change;
 use posthouse_filter::rules::{SieveScript, StoredScript, WEB_UI_SCRIPT, active_script, scripts};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{domains, relay::apply_audited};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
-
-/// A Sieve script.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ScriptText {
-    /// The Sieve source (RFC 5228); empty for no script.
-    text: String,
-}
 
 fn read(context: &HttpContext, owner: Uuid) -> Json<ScriptText> {
     let script = active_script(&context.directory, owner);

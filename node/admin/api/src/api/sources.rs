@@ -1,110 +1,25 @@
 //! Sources: the external directories from which accounts are mapped.
 
+pub(super) mod options;
+
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_api_types::{SourcePreview, SourceReport};
+use posthouse_api_types::{
+    KindName, MappingInput, SourcePreview, SourceReport, SourceView, TlsName,
+};
 use posthouse_directory::{
     Change, DocumentSpace, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
 };
 use posthouse_sources::{SourceOptions, Watermark};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::mapping::MappingInput;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The maximum size of a list of PEM certificates.
 const MAX_CA_BYTES: usize = 64 * 1024;
-
-/// The TLS mode of the connection to a source.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum TlsName {
-    /// LDAPS.
-    #[default]
-    Ldaps,
-    /// StartTLS on the LDAP port.
-    StartTls,
-}
-
-/// The kind of directory.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum KindName {
-    /// Active Directory (Microsoft or Samba).
-    #[default]
-    ActiveDirectory,
-    /// Open Directory of macOS Server.
-    OpenDirectory,
-    /// Any other LDAP directory.
-    Ldap,
-}
-
-impl From<KindName> for SourceKind {
-    fn from(kind: KindName) -> Self {
-        match kind {
-            KindName::ActiveDirectory => Self::ActiveDirectory,
-            KindName::OpenDirectory => Self::OpenDirectory,
-            KindName::Ldap => Self::Ldap,
-        }
-    }
-}
-
-impl From<SourceKind> for KindName {
-    fn from(kind: SourceKind) -> Self {
-        match kind {
-            SourceKind::ActiveDirectory => Self::ActiveDirectory,
-            SourceKind::OpenDirectory => Self::OpenDirectory,
-            SourceKind::Ldap => Self::Ldap,
-        }
-    }
-}
-
-/// A source. Its password is never returned.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SourceView {
-    /// The source ID.
-    id: Uuid,
-    /// Name for administrators.
-    name: String,
-    /// The kind of directory.
-    kind: KindName,
-    /// The mail domain into which accounts are mapped.
-    domain: Uuid,
-    /// Name of the directory's domain.
-    directory_domain: String,
-    /// The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
-    /// through SRV records.
-    controllers: Vec<String>,
-    /// The TLS mode.
-    tls: TlsName,
-    /// The trusted CAs (PEM). If empty, the system's CAs are used.
-    ca: String,
-    /// Account to bind with.
-    bind_name: String,
-    /// Whether a password is stored.
-    has_password: bool,
-    /// The search base; empty for the whole directory.
-    base: String,
-    /// An LDAP filter that users must match; empty for all users.
-    user_filter: String,
-    /// The percentage of accounts that may disappear in one sync without an administrator's
-    /// confirmation.
-    removal_threshold_percent: u8,
-    /// Whether the source is synchronised.
-    enabled: bool,
-    /// Whether at least one full sync has completed.
-    read: bool,
-    /// The change tracking method: `dirsync`, `usn_changed` or `modify_timestamp`. It is empty if
-    /// every sync is a full sync.
-    follows: &'static str,
-    /// The last error; empty if there is none.
-    problem: String,
-    /// The number of accounts from this source.
-    accounts: usize,
-}
 
 /// A source to create, update or preview.
 // This type holds a secret, so it must not implement `Debug`.
@@ -176,7 +91,7 @@ impl PreviewInput {
         let spec = self.source.spec(context, before.as_deref())?;
         let password = self.source.password(context, before.as_deref(), &spec)?;
         let options = match (&self.mapping, &before) {
-            (Some(mapping), _) => mapping.options(spec.kind)?,
+            (Some(mapping), _) => options::from_mapping(mapping, spec.kind)?,
             (None, Some(before)) => SourceOptions::load(&context.directory, before.id)
                 .map_err(|bad| Problem::invalid("mapping", bad.to_string()))?,
             (None, None) => SourceOptions::default(),
@@ -185,31 +100,29 @@ impl PreviewInput {
     }
 }
 
-impl SourceView {
-    fn new(context: &HttpContext, spec: &SourceSpec) -> Self {
-        Self {
-            id: spec.id.0,
-            name: spec.name.clone(),
-            kind: spec.kind.into(),
-            domain: spec.domain.0,
-            directory_domain: spec.directory_domain.clone(),
-            controllers: spec.controllers.clone(),
-            tls: match spec.tls {
-                SourceTls::Ldaps => TlsName::Ldaps,
-                SourceTls::StartTls => TlsName::StartTls,
-            },
-            ca: spec.ca.clone(),
-            bind_name: spec.bind_name.clone(),
-            has_password: !spec.bind_secret.is_empty(),
-            base: spec.base.clone(),
-            user_filter: spec.user_filter.clone(),
-            removal_threshold_percent: spec.removal_threshold_percent,
-            enabled: spec.enabled,
-            read: spec.watermark.is_some(),
-            follows: change_tracking(spec),
-            problem: spec.problem.clone(),
-            accounts: context.directory.accounts_of(spec.id).len(),
-        }
+fn view(context: &HttpContext, spec: &SourceSpec) -> SourceView {
+    SourceView {
+        id: spec.id.0,
+        name: spec.name.clone(),
+        kind: spec.kind.into(),
+        domain: spec.domain.0,
+        directory_domain: spec.directory_domain.clone(),
+        controllers: spec.controllers.clone(),
+        tls: match spec.tls {
+            SourceTls::Ldaps => TlsName::Ldaps,
+            SourceTls::StartTls => TlsName::StartTls,
+        },
+        ca: spec.ca.clone(),
+        bind_name: spec.bind_name.clone(),
+        has_password: !spec.bind_secret.is_empty(),
+        base: spec.base.clone(),
+        user_filter: spec.user_filter.clone(),
+        removal_threshold_percent: spec.removal_threshold_percent,
+        enabled: spec.enabled,
+        read: spec.watermark.is_some(),
+        follows: change_tracking(spec).to_owned(),
+        problem: spec.problem.clone(),
+        accounts: context.directory.accounts_of(spec.id).len(),
     }
 }
 
@@ -330,13 +243,13 @@ async fn put(
     let id = spec.id.0;
     let change = Change::PutSource(Box::new(spec));
     context.directory.change(caller.actor.clone(), change).await?;
-    Ok(Json(SourceView::new(context, &*find(context, id)?)))
+    Ok(Json(view(context, &*find(context, id)?)))
 }
 
 /// Lists sources with their state.
 #[utoipa::path(get, path = "/sources", tag = "sources", responses((status = 200, body = Vec<SourceView>)))]
 pub(crate) async fn list_sources(State(context): State<Arc<HttpContext>>) -> Json<Vec<SourceView>> {
-    Json(context.directory.sources().iter().map(|spec| SourceView::new(&context, spec)).collect())
+    Json(context.directory.sources().iter().map(|spec| view(&context, spec)).collect())
 }
 
 /// Returns a source.
@@ -346,7 +259,7 @@ pub(crate) async fn get_source(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceView>, Problem> {
-    Ok(Json(SourceView::new(&context, &*find(&context, id)?)))
+    Ok(Json(view(&context, &*find(&context, id)?)))
 }
 
 /// Creates a source. It is synchronised immediately and kept up to date afterwards.

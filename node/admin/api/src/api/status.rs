@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{Counts, RaftGroup, Status, StatusProblem};
 use posthouse_auth::membership::HealthProblem;
-use posthouse_cluster::GroupStatus;
 use posthouse_directory::{AccountFilter, UnreadableDocument};
 use posthouse_store::SpoolId;
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::{credentials, domain_join, queue, tls};
 use crate::{HttpContext, PeerHealth, health};
@@ -18,98 +16,6 @@ const LOW_DISK_BYTES: u64 = 2 << 30;
 /// The remedy for a full disk.
 const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. \
     The node then accepts mail again by itself, and sending servers retry.";
-
-/// The status of the node.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Status {
-    /// The server version.
-    version: String,
-    /// Host name.
-    host: String,
-    /// The node's current time, in milliseconds since the Unix epoch.
-    now: u64,
-    /// When the node started.
-    started: u64,
-    /// Whether all services are available.
-    ready: bool,
-    /// The free bytes on the data disk; null if the value cannot be read.
-    disk_free: Option<u64>,
-    /// The numbers of accounts, domains, sources and queued messages.
-    counts: Counts,
-    /// Raft groups of this node.
-    groups: Vec<RaftGroup>,
-    /// The problems that need attention, most severe first.
-    problems: Vec<StatusProblem>,
-}
-
-/// The numbers of accounts, domains, sources and queued messages.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Counts {
-    /// Domains.
-    domains: usize,
-    /// Users.
-    users: usize,
-    /// Groups.
-    groups: usize,
-    /// Aliases.
-    aliases: usize,
-    /// Contacts.
-    contacts: usize,
-    /// Sources.
-    sources: usize,
-    /// Messages in the queue, counted up to 1,000.
-    queue: usize,
-}
-
-/// One Raft group.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct RaftGroup {
-    /// The group ID.
-    id: u64,
-    /// The group name.
-    name: String,
-    /// The leader node, if known.
-    leader: Option<u64>,
-    /// Current term.
-    term: u64,
-    /// Last index in the log.
-    last_log: u64,
-    /// The last applied index.
-    applied: u64,
-    /// Last index that is in a durable checkpoint.
-    checkpoint: u64,
-    /// The reason why the replica has stopped acknowledging writes, if it has.
-    failed: Option<String>,
-    /// Whether a full disk prevents this replica from accepting writes.
-    disk_full: bool,
-}
-
-/// A problem that needs attention.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct StatusProblem {
-    /// Whether the problem is critical, that is, something is failing now.
-    pub(super) grave: bool,
-    /// A description of the problem.
-    pub(super) message: String,
-    /// The suggested remedy.
-    pub(super) remedy: String,
-}
-
-impl From<GroupStatus> for RaftGroup {
-    fn from(group: GroupStatus) -> Self {
-        Self {
-            disk_full: group.is_disk_full(),
-            id: group.id.0,
-            name: group.name,
-            leader: group.leader.map(|node| node.0),
-            term: group.term,
-            last_log: group.last_log,
-            applied: group.applied,
-            checkpoint: group.checkpoint,
-            failed: group.failed,
-        }
-    }
-}
 
 /// Returns the status of the node.
 #[utoipa::path(get, path = "/status", tag = "status", responses((status = 200, body = Status)))]

@@ -3,44 +3,11 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_types::{AllTimes, TimesInput, TimesView};
 use posthouse_directory::{EtrnServer, TimeRange, TimeSchedule};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::relay::apply_audited;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
-
-/// A named time range.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TimesView {
-    /// The name of the time range.
-    name: String,
-    /// The times, such as `Mon-Fri 08:00-18:00, Sat 09:00-12:00`.
-    times: String,
-    /// A description for administrators.
-    description: String,
-    /// The settings that refer to this time range.
-    used_by: Vec<String>,
-}
-
-/// All time ranges.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AllTimes {
-    /// The time ranges, sorted by name.
-    items: Vec<TimesView>,
-}
-
-/// The definition of a time range.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TimesInput {
-    /// Comma-separated parts, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00` or
-    /// `2026-12-24 - 2027-01-01`. If both dates and other parts are given, one of each must match.
-    times: String,
-    /// A description for administrators.
-    #[serde(default)]
-    description: String,
-}
 
 fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
     let uses = context.directory.get_all::<EtrnServer>().into_iter();

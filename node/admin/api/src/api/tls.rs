@@ -12,11 +12,10 @@ use axum::{
     http::{StatusCode, header},
     response::IntoResponse,
 };
+use posthouse_api_types::{HandshakeFailureView, OrdersView, StatusProblem, TlsInput, TlsView};
 use posthouse_auth::{CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_directory::{NodeInfo, key, parse_hosts};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
 pub use expiry::ExpiryWarning;
@@ -25,98 +24,15 @@ pub use stored::{
     ACME_STATE_SECRET, AcmeState, INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET,
 };
 
-use super::status::StatusProblem;
 use crate::{Caller, HttpContext, Input, Problem};
 
-/// The certificate that is presented to clients.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TlsView {
-    /// Whether one certificate is installed for all nodes. Otherwise each node has its own, issued
-    /// by the internal CA.
-    given: bool,
-    /// Whether the certificate was obtained automatically through ACME.
-    ordered: bool,
-    /// A warning that the certificate expires soon; otherwise null.
-    warning: Option<String>,
-    /// The names that the certificate covers. For certificates from the internal CA, these are the
-    /// names that all nodes share.
-    names: Vec<String>,
-    /// The node host names and configured additional names that the certificate does not cover.
-    /// Clients that use them get a warning.
-    missing: Vec<String>,
-    /// The issuer.
-    issuer: String,
-    /// The expiry time, in milliseconds since the Unix epoch; null for certificates from the
-    /// internal CA, which are renewed automatically.
-    ends: Option<u64>,
-    /// The SHA-256 fingerprint of the installed certificate, or of the internal CA.
-    fingerprint: String,
-    /// The key types for which the responding node has certificates, in order of preference. Each
-    /// client is offered the first that it supports.
-    kinds: Vec<String>,
-    /// The TLS handshake failures of the last few days on the responding node, newest first.
-    #[serde(rename = "misfits")]
-    handshake_failures: Vec<HandshakeFailureView>,
-    /// The ACME status.
-    orders: OrdersView,
-}
-
-/// A failed TLS handshake.
-#[derive(Serialize, ToSchema)]
-#[schema(as = MisfitView)]
-pub(crate) struct HandshakeFailureView {
-    /// The client's IP address.
-    address: String,
-    /// The time of the last attempt, in milliseconds since the Unix epoch.
-    at: u64,
-    /// The reason for the failure.
-    reason: String,
-}
-
-impl HandshakeFailureView {
-    fn new(failure: HandshakeFailure, now: u64) -> Self {
-        let age = u64::try_from(failure.age.as_millis()).unwrap_or(u64::MAX);
-        Self {
-            address: failure.address.to_string(),
-            at: now.saturating_sub(age),
-            reason: failure.cause.description().to_owned(),
-        }
+fn handshake_failure_view(failure: HandshakeFailure, now: u64) -> HandshakeFailureView {
+    let age = u64::try_from(failure.age.as_millis()).unwrap_or(u64::MAX);
+    HandshakeFailureView {
+        address: failure.address.to_string(),
+        at: now.saturating_sub(age),
+        reason: failure.cause.description().to_owned(),
     }
-}
-
-/// The status of ACME certificate orders (RFC 8555).
-#[derive(Serialize, ToSchema)]
-pub(crate) struct OrdersView {
-    /// Whether ACME is enabled, which means that an administrator has accepted the CA's terms of
-    /// service.
-    agreed: bool,
-    /// The directory URL of the CA.
-    directory: String,
-    /// The node names that are omitted from orders because no public CA certifies them.
-    left_out: Vec<String>,
-    /// The URL of the CA's terms of service; empty until the CA has been contacted.
-    terms: String,
-    /// Why the last attempt failed; empty if it did not.
-    problem: String,
-    /// The time of the next retry after a failure, in milliseconds since the Unix epoch.
-    next: Option<u64>,
-}
-
-/// A certificate for all nodes.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct TlsInput {
-    /// The certificate and its intermediate certificates, in PEM format.
-    certificate: String,
-    /// The unencrypted private key, in PEM format.
-    #[schema(value_type = String)]
-    key: Zeroizing<String>,
-    /// A second certificate chain for clients that do not support the first key. One key must be
-    /// RSA and the other ECDSA. If omitted, the node issues a second certificate from the internal
-    /// CA.
-    second_certificate: Option<String>,
-    /// The unencrypted private key of the second certificate, in PEM format.
-    #[schema(value_type = Option<String>)]
-    second_key: Option<Zeroizing<String>>,
 }
 
 /// Returns the certificate that is presented to clients.
@@ -237,7 +153,7 @@ fn view(context: &HttpContext) -> Result<TlsView, Problem> {
     let kinds = context.tls.key_types().into_iter().map(str::to_owned).collect();
     let handshake_failures = context.tls.handshake_failures().into_iter();
     let handshake_failures =
-        handshake_failures.map(|failure| HandshakeFailureView::new(failure, now)).collect();
+        handshake_failures.map(|failure| handshake_failure_view(failure, now)).collect();
     let orders = orders_view(context);
     let warning = expiry_warning(context).map(|expiry| expiry.message);
     let read = |pair: &KeyPair| {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State, http::StatusCode};
-use posthouse_api_types::{OfferedUpdate, UpdateRound, UpdateStatus};
+use posthouse_api_types::{FetchInput, OfferedUpdate, RoundInput, UpdateRound, UpdateStatus};
 use posthouse_directory::Change;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -20,23 +20,6 @@ pub(crate) struct ChunkParams {
     offset: u64,
     /// The total size of the update in bytes.
     size: u64,
-}
-
-/// The location of an update.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct FetchInput {
-    /// The URL of the update. Updates are signed, so `http` is sufficient.
-    url: String,
-}
-
-/// The nodes to update.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct RoundInput {
-    /// The node IDs; empty for all appliances.
-    #[serde(default)]
-    nodes: Vec<u64>,
 }
 
 /// The release that the node is now starting.

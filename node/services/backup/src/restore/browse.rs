@@ -3,7 +3,7 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
 use posthouse_store::Property;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// A page of the mailboxes in a restore point.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SavedMailboxes)]
 pub struct SavedMailboxPage {
     /// The time of the restore point, in milliseconds since the Unix epoch.
@@ -28,7 +28,7 @@ pub struct SavedMailboxPage {
 }
 
 /// A mailbox in a restore point.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SavedMailbox)]
 pub struct SavedMailboxView {
     /// The mailbox id.
@@ -48,7 +48,7 @@ pub struct SavedMailboxView {
 }
 
 /// A folder, calendar or address book in a restore point.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SavedFolder)]
 pub struct SavedFolderView {
     /// The path that identifies the folder in requests.
@@ -64,7 +64,7 @@ pub struct SavedFolderView {
 }
 
 /// A message, event or contact.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SavedItem)]
 pub struct SavedItemView {
     /// The item's number (UID) in its folder.
@@ -88,7 +88,7 @@ impl SavedItemView {
 }
 
 /// An item with its folder.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SavedHit)]
 pub struct SavedItemHit {
     /// The path of the folder.
@@ -100,7 +100,7 @@ pub struct SavedItemHit {
 }
 
 /// A page of items, grouped by folder, newest first.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SavedItems)]
 pub struct SavedItemPage {
     /// The items on this page.

@@ -79,7 +79,7 @@ impl RestoreState {
 }
 
 /// A restore job.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Restore)]
 pub struct RestoreView {
     /// The id of the restore.
@@ -204,7 +204,7 @@ pub struct PreviewLine {
 }
 
 /// A page of the changes that a restore would make in one folder.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreChanges)]
 pub struct RestoreChangePage {
     /// The changes on this page.
@@ -214,7 +214,7 @@ pub struct RestoreChangePage {
 }
 
 /// The change that a restore would make to one item.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreChange)]
 pub struct RestoreChangeView {
     /// The action.
@@ -225,7 +225,7 @@ pub struct RestoreChangeView {
 }
 
 /// What a restore does with an item.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreDeed)]
 pub enum RestoreAction {

@@ -1,13 +1,11 @@
 //! Archive rules: which mail is archived, and for how long.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{ArchiveRetention, ArchiveRules, ArchiveScope};
 use posthouse_archive::{ArchivePolicy, ArchiveRetentionRule, DomainScope};
 use posthouse_directory::DomainId;
-use posthouse_store::Direction;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, address, apply_audited};
@@ -16,43 +14,6 @@ use crate::{Caller, HttpContext, Input, Problem};
 /// The maximum number of rules of each kind. Every incoming message is matched against all of them.
 const MAX_RULES: usize = 500;
 const MAX_RETENTION_DAYS: u32 = 36_500;
-
-/// The rules for which mail is archived, and for how long.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ArchiveRules {
-    /// The mail to archive. If the list is empty, nothing is archived.
-    scopes: Vec<ArchiveScope>,
-    /// The retention rules. The longest matching rule applies, and mail that matches none is kept
-    /// indefinitely.
-    retention: Vec<ArchiveRetention>,
-}
-
-/// The mail of a domain that is archived.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ArchiveScope {
-    /// The domain name; null for all domains without a scope of their own.
-    domain: Option<String>,
-    /// Any of `in`, `out`, `internal` and `relayed`.
-    #[schema(value_type = Vec<String>)]
-    directions: BTreeSet<Direction>,
-}
-
-/// A retention rule. An omitted criterion matches all mail.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ArchiveRetention {
-    /// Mail of this domain.
-    domain: Option<String>,
-    /// Mail from or to this address.
-    address: Option<String>,
-    /// `in`, `out`, `internal` or `relayed`.
-    #[schema(value_type = Option<String>)]
-    direction: Option<Direction>,
-    /// The retention period, from 1 to 36,500 days; null to keep the mail indefinitely.
-    days: Option<u32>,
-}
 
 /// Returns the name of a domain, or its id if the domain was removed, because its mail stays in the
 /// archive.
@@ -85,42 +46,33 @@ fn view(context: &HttpContext, rules: ArchivePolicy) -> ArchiveRules {
     }
 }
 
-impl ArchiveRules {
-    fn validate(self, context: &HttpContext) -> Result<ArchivePolicy, Problem> {
-        if self.scopes.len().max(self.retention.len()) > MAX_RULES {
-            return Err(Problem::invalid(
-                "retention",
-                format!("there are at most {MAX_RULES} rules"),
-            ));
-        }
-        let id =
-            |name: Option<String>| name.map(|name| domain_id(context, "domain", &name)).transpose();
-        let mut rules = ArchivePolicy::default();
-        for ArchiveScope { domain, directions } in self.scopes {
-            let domain = id(domain)?;
-            if rules.scopes.iter().any(|known| known.domain == domain) {
-                return Err(Problem::invalid("domain", "there is a rule for this domain already"));
-            }
-            rules.scopes.push(DomainScope { domain, directions: directions.into_iter().collect() });
-        }
-        for ArchiveRetention { domain, address: entered_address, direction, days } in self.retention
-        {
-            if days.is_some_and(|days| !(1..=MAX_RETENTION_DAYS).contains(&days)) {
-                return Err(Problem::invalid(
-                    "days",
-                    format!("write 1 to {MAX_RETENTION_DAYS} days"),
-                ));
-            }
-            let address = entered_address.as_deref().map(address).transpose()?;
-            rules.retention.push(ArchiveRetentionRule {
-                domain: id(domain)?,
-                address,
-                direction,
-                days,
-            });
-        }
-        Ok(rules)
+fn validate_rules(context: &HttpContext, input: ArchiveRules) -> Result<ArchivePolicy, Problem> {
+    if input.scopes.len().max(input.retention.len()) > MAX_RULES {
+        return Err(Problem::invalid("retention", format!("there are at most {MAX_RULES} rules")));
     }
+    let id =
+        |name: Option<String>| name.map(|name| domain_id(context, "domain", &name)).transpose();
+    let mut rules = ArchivePolicy::default();
+    for ArchiveScope { domain, directions } in input.scopes {
+        let domain = id(domain)?;
+        if rules.scopes.iter().any(|known| known.domain == domain) {
+            return Err(Problem::invalid("domain", "there is a rule for this domain already"));
+        }
+        rules.scopes.push(DomainScope { domain, directions: directions.into_iter().collect() });
+    }
+    for ArchiveRetention { domain, address: entered_address, direction, days } in input.retention {
+        if days.is_some_and(|days| !(1..=MAX_RETENTION_DAYS).contains(&days)) {
+            return Err(Problem::invalid("days", format!("write 1 to {MAX_RETENTION_DAYS} days")));
+        }
+        let address = entered_address.as_deref().map(address).transpose()?;
+        rules.retention.push(ArchiveRetentionRule {
+            domain: id(domain)?,
+            address,
+            direction,
+            days,
+        });
+    }
+    Ok(rules)
 }
 
 /// Returns the archive rules.
@@ -139,7 +91,7 @@ pub(crate) async fn put_archive_rules(
     caller: Caller,
     Input(input): Input<ArchiveRules>,
 ) -> Result<Json<ArchiveRules>, Problem> {
-    let rules = input.validate(&context)?;
+    let rules = validate_rules(&context, input)?;
     let (change, shown) = (rules.set(), view(&context, rules));
     let text = format!("the rules of the archive are {}", serde_json::json!(shown));
     apply_audited(&context, caller, change, text).await?;

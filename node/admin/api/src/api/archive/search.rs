@@ -9,10 +9,11 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
-use posthouse_archive::{ArchiveSearcher, ArchivedMessage, OpenedMessage, SearchQuery};
+use posthouse_api_types::ArchiveSearchResults;
+use posthouse_archive::{ArchiveSearcher, OpenedMessage, SearchQuery};
 use posthouse_store::Direction;
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use super::{archive, find_user};
 use crate::{
@@ -60,18 +61,6 @@ pub(crate) struct ArchivePage {
     from: Option<String>,
     /// The maximum number of messages, up to 200. The default is 50.
     limit: Option<usize>,
-}
-
-/// A page of search results.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ArchiveFound)]
-pub(crate) struct ArchiveSearchResults {
-    /// The messages, newest first.
-    items: Vec<ArchivedMessage>,
-    /// Where the next page begins.
-    next: Option<String>,
-    /// The number of records that were skipped because they have been altered.
-    damaged: u32,
 }
 
 impl From<ArchiveQuery> for SearchQuery {

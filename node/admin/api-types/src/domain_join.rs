@@ -1,0 +1,237 @@
+//! Membership in a directory domain, its Kerberos keys, and the checks of the sign-in set-up.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+use zeroize::Zeroizing;
+
+use crate::TlsName;
+
+/// The connection settings of a directory.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = DirectoryPlace)]
+pub struct DirectoryLocation {
+    /// DNS name of the domain, such as `ad.example.test`.
+    pub domain: String,
+    /// The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
+    /// through SRV records.
+    #[serde(default)]
+    pub controllers: Vec<String>,
+    /// The TLS mode.
+    #[serde(default)]
+    pub tls: TlsName,
+    /// The certificates to trust (PEM): CA certificates, or exactly those that the controllers
+    /// present. If empty, the system's CAs are used.
+    #[serde(default)]
+    pub ca: String,
+}
+
+/// The result of probing a directory without signing in.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = DirectoryLook)]
+pub struct DirectoryProbeView {
+    /// Controllers, in the order in which they are tried.
+    pub controllers: Vec<String>,
+    /// The controller that was probed.
+    pub controller: String,
+    /// This node's clock minus the controller's, in seconds; missing while the certificate is not trusted.
+    pub clock_difference: Option<i64>,
+    /// Whether the controller's certificate is trusted. If not, nothing is sent to the controller.
+    pub trusted: bool,
+    /// The reason why the certificate is not trusted.
+    pub distrust: String,
+    /// The certificate that an administrator can accept after comparing its fingerprint.
+    pub certificate: Option<ShownCertificate>,
+    /// The domain's trust relationships, one per line. Each trusted domain needs a source of its
+    /// own. The list is empty until the domain is configured as a source.
+    pub trusts: Vec<String>,
+}
+
+/// A certificate that a controller presents.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ShownCertificate {
+    /// The subject.
+    pub subject: String,
+    /// The issuer.
+    pub issuer: String,
+    /// SHA-256, in hexadecimal with colons.
+    pub fingerprint: String,
+    /// The expiry time, in milliseconds since the Unix epoch.
+    pub not_after: i64,
+    /// Whether it is a CA certificate.
+    pub authority: bool,
+    /// The certificate in PEM format, to be passed as `ca`.
+    pub pem: String,
+}
+
+/// A request to join a domain.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct JoinInput {
+    #[serde(flatten)]
+    pub place: DirectoryLocation,
+    #[serde(flatten)]
+    pub by: AdministratorInput,
+    /// The mail domain into which accounts are mapped. The default is the primary domain.
+    #[serde(default)]
+    pub mail_domain: Option<Uuid>,
+    /// NetBIOS name of the machine account.
+    #[serde(default = "JoinInput::default_computer")]
+    pub computer: String,
+    /// The container, as a distinguished name or relative to the domain. If empty, the domain's
+    /// default container is used.
+    #[serde(default)]
+    pub ou: String,
+    /// Host names that clients use besides those of the nodes.
+    #[serde(default)]
+    pub names: Vec<String>,
+    /// Whether an existing account with this name may be taken over. Its password is then reset.
+    #[serde(default)]
+    pub replace: bool,
+}
+
+impl JoinInput {
+    /// Returns the default name of the machine account.
+    pub fn default_computer() -> String {
+        "POSTHOUSE".to_owned()
+    }
+}
+
+/// A directory administrator's credentials. The password is used once and is not stored.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct AdministratorInput {
+    /// `Administrator`, `user@domain` or `DOMAIN\user`.
+    pub user: String,
+    /// The administrator's password.
+    #[schema(format = Password, value_type = String)]
+    pub password: Zeroizing<String>,
+}
+
+/// A machine account.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MembershipView {
+    /// The ID of the source that uses this account to read the directory.
+    pub id: Uuid,
+    /// DNS name of the domain.
+    pub domain: String,
+    /// Kerberos realm.
+    pub realm: String,
+    /// NetBIOS name of the domain.
+    pub netbios: String,
+    /// sAMAccountName.
+    pub account: String,
+    /// Distinguished name.
+    pub dn: String,
+    /// The host names for which Kerberos tickets are accepted.
+    pub hosts: Vec<String>,
+    /// The entries of `hosts` that are not nodes.
+    pub names: Vec<String>,
+    /// The service principal names that could not be registered because of insufficient rights.
+    pub missing: Vec<String>,
+    /// Version of the key.
+    pub key_version: u32,
+    /// When the account's password was set, in milliseconds since the Unix epoch.
+    pub password_set: u64,
+    /// The versions of previous keys that are still accepted.
+    pub former_keys: Vec<u32>,
+    /// When the domain was joined, in milliseconds since the Unix epoch.
+    pub joined: u64,
+}
+
+/// The result of joining a domain.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct JoinedView {
+    #[serde(flatten)]
+    pub membership: MembershipView,
+    /// Whether the account was created rather than taken over.
+    pub created: bool,
+    /// The principal that signed in with a Kerberos ticket to verify the join.
+    pub proven: String,
+    /// The keytab entries, without their keys.
+    pub keytab: Vec<String>,
+    /// The domain's trust relationships, one per line. Each trusted domain needs a source of its
+    /// own.
+    pub trusts: Vec<String>,
+    /// Warnings for the administrator.
+    pub warnings: Vec<String>,
+}
+
+/// The result of changing the machine account's password.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RotatedView {
+    /// The previous key version.
+    pub before: u32,
+    /// The new key version.
+    pub after: u32,
+    /// The time until which tickets for the previous key are accepted, in milliseconds since the
+    /// Unix epoch.
+    pub overlap_until: u64,
+}
+
+/// Options for leaving a domain.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct LeaveInput {
+    /// The administrator who deletes the machine account. If omitted, the account stays in the
+    /// directory.
+    #[serde(default)]
+    pub by: Option<AdministratorInput>,
+    /// Disables the source but keeps it, and leaves its accounts unchanged. Otherwise the accounts
+    /// are disabled and keep their mail.
+    #[serde(default)]
+    pub keep_source: bool,
+}
+
+/// A request to register service principal names.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct NamesInput {
+    #[serde(flatten)]
+    pub by: AdministratorInput,
+    /// Host names that clients use besides those of the nodes. If omitted, they are unchanged.
+    #[serde(default)]
+    pub names: Option<Vec<String>>,
+}
+
+/// Steps that were not completed, and notes for the administrator.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct NotesView {
+    /// One sentence or name each.
+    pub notes: Vec<String>,
+}
+
+/// Commands for a domain administrator, for use when this cluster may not create its own account.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct CommandsView {
+    /// Where to run the commands.
+    pub title: String,
+    /// The commands, one per line.
+    pub lines: Vec<String>,
+}
+
+/// The result of one check of the authentication set-up.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct FindingView {
+    /// The name of the check.
+    pub check: String,
+    /// The directory that was checked; empty for the node itself.
+    pub directory: String,
+    /// `ok`, `warning` or `failed`.
+    pub verdict: String,
+    /// The finding.
+    pub detail: String,
+    /// The suggested remedy; empty if the check passed.
+    pub remedy: String,
+}
+
+/// A request to create service keys.
+// This type holds a secret, so it must not implement `Debug`.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct KeysInput {
+    #[serde(flatten)]
+    pub by: AdministratorInput,
+    /// Host names that clients use besides those of the nodes.
+    #[serde(default)]
+    pub names: Vec<String>,
+    /// Whether existing keys are replaced. Tickets for the previous keys are then rejected.
+    #[serde(default)]
+    pub replace: bool,
+}

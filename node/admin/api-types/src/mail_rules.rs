@@ -1,0 +1,26 @@
+//! Sieve scripts and the mail rules of users.
+
+use posthouse_filter::rules::UserRules;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A Sieve script.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ScriptText {
+    /// The Sieve source (RFC 5228); empty for no script.
+    pub text: String,
+}
+
+/// A user's mail rules.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = SortingView)]
+pub struct UserRulesView {
+    /// The rules and the out-of-office reply; empty if a hand-written script is active.
+    pub rules: UserRules,
+    /// The name of the active script if the web UI did not generate it or it was edited by hand;
+    /// otherwise empty.
+    pub by_hand: String,
+    /// The text of that script.
+    pub text: String,
+}

@@ -1,0 +1,97 @@
+//! The status overview of a node.
+
+use posthouse_cluster::GroupStatus;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The status of the node.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Status {
+    /// The server version.
+    pub version: String,
+    /// Host name.
+    pub host: String,
+    /// The node's current time, in milliseconds since the Unix epoch.
+    pub now: u64,
+    /// When the node started.
+    pub started: u64,
+    /// Whether all services are available.
+    pub ready: bool,
+    /// The free bytes on the data disk; null if the value cannot be read.
+    pub disk_free: Option<u64>,
+    /// The numbers of accounts, domains, sources and queued messages.
+    pub counts: Counts,
+    /// Raft groups of this node.
+    pub groups: Vec<RaftGroup>,
+    /// The problems that need attention, most severe first.
+    pub problems: Vec<StatusProblem>,
+}
+
+/// The numbers of accounts, domains, sources and queued messages.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Counts {
+    /// Domains.
+    pub domains: usize,
+    /// Users.
+    pub users: usize,
+    /// Groups.
+    pub groups: usize,
+    /// Aliases.
+    pub aliases: usize,
+    /// Contacts.
+    pub contacts: usize,
+    /// Sources.
+    pub sources: usize,
+    /// Messages in the queue, counted up to 1,000.
+    pub queue: usize,
+}
+
+/// One Raft group.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RaftGroup {
+    /// The group ID.
+    pub id: u64,
+    /// The group name.
+    pub name: String,
+    /// The leader node, if known.
+    pub leader: Option<u64>,
+    /// Current term.
+    pub term: u64,
+    /// Last index in the log.
+    pub last_log: u64,
+    /// The last applied index.
+    pub applied: u64,
+    /// Last index that is in a durable checkpoint.
+    pub checkpoint: u64,
+    /// The reason why the replica has stopped acknowledging writes, if it has.
+    pub failed: Option<String>,
+    /// Whether a full disk prevents this replica from accepting writes.
+    pub disk_full: bool,
+}
+
+impl From<GroupStatus> for RaftGroup {
+    fn from(group: GroupStatus) -> Self {
+        Self {
+            disk_full: group.is_disk_full(),
+            id: group.id.0,
+            name: group.name,
+            leader: group.leader.map(|node| node.0),
+            term: group.term,
+            last_log: group.last_log,
+            applied: group.applied,
+            checkpoint: group.checkpoint,
+            failed: group.failed,
+        }
+    }
+}
+
+/// A problem that needs attention.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct StatusProblem {
+    /// Whether the problem is critical, that is, something is failing now.
+    pub grave: bool,
+    /// A description of the problem.
+    pub message: String,
+    /// The suggested remedy.
+    pub remedy: String,
+}
