@@ -1,13 +1,13 @@
 //! Runs cluster operations: shows the plan, asks for confirmation and submits the operation.
 
-use std::io::IsTerminal;
-
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use posthouse_api_types::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus};
 use serde_json::json;
 
-use super::{CliSession, output::sanitize_char};
+use super::{
+    CliSession, cluster_invites::print_invite, output::sanitize_char, prompt::prompt_to_continue,
+};
 
 /// Confirmation options.
 #[derive(Clone, Copy, Debug, Args)]
@@ -30,17 +30,6 @@ impl ConfirmOptions {
         ensure!(self.yes || prompt_to_continue(json)?, "nothing was changed");
         Ok(true)
     }
-}
-
-/// Asks the administrator whether to continue. Returns an error if the session is not interactive.
-pub(super) fn prompt_to_continue(json: bool) -> Result<bool> {
-    if json || !std::io::stdin().is_terminal() {
-        bail!("nothing was changed: add --yes to do it without being asked, or --dry-run");
-    }
-    eprint!("Go on? [y/N] ");
-    let mut line = String::new();
-    std::io::stdin().read_line(&mut line)?;
-    Ok(matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
 }
 
 impl CliSession {
@@ -85,7 +74,7 @@ impl CliSession {
         if let Some(invite) = &outcome.invite
             && !self.json
         {
-            super::cluster::print_invite(invite);
+            print_invite(invite);
         }
         Ok(Some(outcome))
     }

@@ -7,10 +7,10 @@ use clap::Subcommand;
 use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
-    CliSession, aliases, appearance, archive, calendars, certificate, cluster, contacts, directory,
-    domains, export, groups, mail, migration, named, recover, recoverable_items, relay, resources,
-    retained_mailboxes, retention, selfcheck, setup_notice, sharing, stores, system, templates,
-    users,
+    CliSession, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
+    contacts, demo, directory, domains, etrn, export, groups, mail, migration, networks_and_times,
+    queue, recover, recoverable_items, relay, resolve, resources, retained_mailboxes, retention,
+    selfcheck, settings, setup_notice, sharing, sources, status, stores, templates, users,
 };
 
 // The binary flattens these into its own commands, where a doc comment would become its help text.
@@ -75,19 +75,19 @@ pub enum ApiCommand {
     },
     /// Manage the external directories that accounts are synchronised from.
     #[command(subcommand)]
-    Source(system::SourceCommand),
+    Source(sources::SourceCommand),
     /// Join or leave a directory domain, and manage its keys and service principal names.
     #[command(subcommand)]
     Directory(directory::DirectoryCommand),
     /// Diagnose sign-in failures, and manage credentials, access rules and the keytab.
     #[command(subcommand)]
-    Auth(system::AuthCommand),
+    Auth(auth::AuthCommand),
     /// Manage the TLS certificate that clients see.
     #[command(subcommand)]
     Certificate(certificate::CertificateCommand),
     /// Manage the outbound mail queue.
     #[command(subcommand)]
-    Queue(system::QueueCommand),
+    Queue(queue::QueueCommand),
     /// Track messages: show what happened to them, and why.
     Message(mail::MessageArguments),
     /// Compare the DNS records that a domain needs with the published ones.
@@ -109,13 +109,13 @@ pub enum ApiCommand {
     Migration(migration::MigrationCommand),
     /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
-    Pickup(named::EtrnCommand),
+    Pickup(etrn::EtrnCommand),
     /// Manage named network groups. Write @name wherever a network is expected.
     #[command(subcommand)]
-    Network(named::NamedListCommand),
+    Network(networks_and_times::NamedListCommand),
     /// Manage named time ranges, which restrict tasks to certain hours.
     #[command(subcommand)]
-    Time(named::NamedListCommand),
+    Time(networks_and_times::NamedListCommand),
     /// Manage the relay host (smart host) for outbound mail.
     #[command(subcommand)]
     Relay(relay::RelayCommand),
@@ -124,7 +124,7 @@ pub enum ApiCommand {
     Appearance(appearance::AppearanceCommand),
     /// Manage cluster-wide settings.
     #[command(subcommand)]
-    Setting(system::SettingCommand),
+    Setting(settings::SettingCommand),
     /// Show the cluster status, and add, remove or replace nodes.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
@@ -145,7 +145,7 @@ pub enum ApiCommand {
     },
     /// Create demo data for evaluation.
     #[command(subcommand)]
-    Demo(system::DemoCommand),
+    Demo(demo::DemoCommand),
 }
 
 /// Runs a command against the node whose data directory is `data`. With `json`, the command prints
@@ -155,7 +155,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
     match command {
         ApiCommand::Status => match SetupNotice::for_data_directory(data) {
             Some(notice) => setup_notice::print(&notice, json),
-            None => system::status(&session()?).await,
+            None => status::status(&session()?).await,
         },
         ApiCommand::Check => selfcheck::check(&session()?, data).await,
         ApiCommand::Domain(command) => domains::domain(&session()?, command).await,
@@ -174,31 +174,31 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::SharedMailbox(command) => sharing::shared_mailbox(&session()?, command).await,
         ApiCommand::PublicFolder(command) => sharing::public_folder(&session()?, command).await,
         ApiCommand::Resource(command) => resources::resource(&session()?, command).await,
-        ApiCommand::Resolve { address } => system::resolve(&session()?, &address).await,
-        ApiCommand::Source(command) => system::source(&session()?, command).await,
+        ApiCommand::Resolve { address } => resolve::resolve(&session()?, &address).await,
+        ApiCommand::Source(command) => sources::source(&session()?, command).await,
         ApiCommand::Directory(command) => directory::directory(&session()?, command).await,
-        ApiCommand::Auth(command) => system::auth(&session()?, command).await,
+        ApiCommand::Auth(command) => auth::auth(&session()?, command).await,
         ApiCommand::Certificate(command) => certificate::certificate(&session()?, command).await,
-        ApiCommand::Queue(command) => system::queue(&session()?, command).await,
+        ApiCommand::Queue(command) => queue::queue(&session()?, command).await,
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
         ApiCommand::Dns { domain } => mail::dns(&session()?, domain).await,
         ApiCommand::Sender(command) => mail::sender(&session()?, command).await,
         ApiCommand::Rules(command) => mail::rules(&session()?, command).await,
         ApiCommand::Script(command) => mail::script(&session()?, command).await,
         ApiCommand::Migration(command) => migration::migration(&session()?, command).await,
-        ApiCommand::Pickup(command) => named::etrn(&session()?, command).await,
-        ApiCommand::Network(command) => named::network(&session()?, command).await,
-        ApiCommand::Time(command) => named::time(&session()?, command).await,
+        ApiCommand::Pickup(command) => etrn::etrn(&session()?, command).await,
+        ApiCommand::Network(command) => networks_and_times::network(&session()?, command).await,
+        ApiCommand::Time(command) => networks_and_times::time(&session()?, command).await,
         ApiCommand::Appearance(command) => appearance::appearance(&session()?, command).await,
         ApiCommand::Relay(command) => relay::relay(&session()?, command).await,
-        ApiCommand::Setting(command) => system::setting(&session()?, command).await,
+        ApiCommand::Setting(command) => settings::setting(&session()?, command).await,
         ApiCommand::Cluster(cluster::ClusterCommand::Recover(order)) => {
             recover::recover(&session()?, data, order).await
         }
         ApiCommand::Cluster(command) => cluster::cluster(&session()?, command).await,
         ApiCommand::Store(command) => stores::store(&session()?, command).await,
         ApiCommand::Archive(command) => archive::archive(data, command, json).await,
-        ApiCommand::Audit { search, limit } => system::audit(&session()?, &search, limit).await,
-        ApiCommand::Demo(command) => system::demo(&session()?, command).await,
+        ApiCommand::Audit { search, limit } => audit::audit(&session()?, &search, limit).await,
+        ApiCommand::Demo(command) => demo::demo(&session()?, command).await,
     }
 }

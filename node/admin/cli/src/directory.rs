@@ -1,20 +1,18 @@
 //! `posthouse directory`: membership in an external directory domain.
 
-use std::{
-    io::{BufRead, IsTerminal},
-    path::PathBuf,
-};
+use std::{io::IsTerminal, path::PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_net::percent;
 use serde_json::{Value, json};
-use zeroize::Zeroizing;
 
 use super::{
     CliSession,
     output::{Column, sanitize_char},
-    system::{format_timestamp, source_id},
+    prompt::{PasswordArguments, confirm},
+    sources::source_id,
+    time::format_timestamp,
 };
 
 const MEMBERSHIPS: &[Column] = &[
@@ -170,14 +168,6 @@ pub struct AdminCredentials {
     user: String,
     #[command(flatten)]
     password: PasswordArguments,
-}
-
-#[derive(Debug, Args)]
-pub struct PasswordArguments {
-    /// Read the password from the first line of this file. By default, it is prompted for or read
-    /// from standard input.
-    #[arg(long)]
-    password_file: Option<PathBuf>,
 }
 
 /// Selects a machine account.
@@ -396,16 +386,6 @@ async fn id(session: &CliSession, which: &MembershipSelector) -> Result<String> 
     }
 }
 
-pub(super) fn confirm(question: &str, json: bool) -> Result<bool> {
-    if json || !std::io::stdin().is_terminal() {
-        bail!("nothing was changed: add --yes to do it without being asked");
-    }
-    eprint!("{question} [y/N] ");
-    let mut line = String::new();
-    std::io::stdin().read_line(&mut line)?;
-    Ok(matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
-}
-
 fn sanitized_text(value: &Value) -> String {
     value.as_str().unwrap_or_default().chars().map(sanitize_char).collect()
 }
@@ -426,35 +406,5 @@ impl AdminCredentials {
     fn json(&self) -> Result<Value> {
         let password = self.password.read(&self.user)?;
         Ok(json!({ "user": self.user, "password": password.as_str() }))
-    }
-}
-
-impl PasswordArguments {
-    /// Returns whether a password file was given.
-    pub(super) const fn is_given(&self) -> bool {
-        self.password_file.is_some()
-    }
-
-    /// Reads the password of `user` from the file, the terminal or standard input.
-    pub(super) fn read(&self, user: &str) -> Result<Zeroizing<String>> {
-        if let Some(path) = &self.password_file {
-            let text = std::fs::read_to_string(path)
-                .with_context(|| format!("{} cannot be read", path.display()));
-            let text = Zeroizing::new(text?);
-            return Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()));
-        }
-        if std::io::stdin().is_terminal() {
-            let typed = rpassword::prompt_password(format!("Password of {user}: "));
-            return Ok(Zeroizing::new(
-                typed.context("give the password by stdin or --password-file")?,
-            ));
-        }
-        let mut line = Zeroizing::new(String::new());
-        std::io::stdin().lock().read_line(&mut line)?;
-        let line = Zeroizing::new(line.trim_end_matches(['\r', '\n']).to_owned());
-        if line.is_empty() {
-            bail!("give the password of {user} by stdin or --password-file");
-        }
-        Ok(line)
     }
 }

@@ -23,6 +23,8 @@ mod accounts;
 mod aliases;
 mod appearance;
 mod archive;
+mod audit;
+mod auth;
 mod authentication;
 pub mod backup;
 mod backup_target;
@@ -30,34 +32,44 @@ mod calendars;
 mod certificate;
 mod client;
 mod cluster;
+mod cluster_invites;
 mod cluster_operation;
 mod cluster_status;
 mod command;
 mod contacts;
 mod credentials;
+mod demo;
 mod directory;
 mod domains;
+mod etrn;
 mod export;
 mod groups;
+mod input_file;
 mod leavers;
 mod lookup;
 mod mail;
 mod migration;
-mod named;
+mod networks_and_times;
 mod output;
 mod passwords;
+mod prompt;
+mod queue;
 mod recover;
 mod recoverable_items;
 mod relay;
+mod resolve;
 mod resources;
 mod retained_mailboxes;
 mod retention;
 mod selfcheck;
+mod settings;
 mod setup_notice;
 mod sharing;
+mod sources;
+mod status;
 mod stores;
-mod system;
 mod templates;
+mod time;
 mod updates;
 mod user_import;
 mod user_removal;
@@ -72,7 +84,7 @@ pub use self::{
     backup_target::TARGET_HELP,
     command::{ApiCommand, dispatch},
     output::sanitize_char,
-    system::format_utc,
+    time::format_utc,
     updates::{ClusterUpdateCommand, updates},
 };
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::{
     CliSession,
     output::{Column, sanitize_char},
-    system::format_timestamp,
+    time::format_timestamp,
 };
 
 const RECORDS: &[Column] =

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     CliSession, cluster_operation::ConfirmOptions, cluster_status, output::Column,
-    system::format_timestamp,
+    time::format_timestamp,
 };
 
 const MOVES: &[Column] = &[

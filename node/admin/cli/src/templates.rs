@@ -8,7 +8,7 @@ use posthouse_api_types::TemplateView;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{CliSession, output::TableColumn, system::read_json_file};
+use super::{CliSession, input_file::read_json_file, output::TableColumn};
 
 const TEMPLATES: &[TableColumn<TemplateView>] = &[
     ("TEMPLATE", |view| json!(view.template.name)),

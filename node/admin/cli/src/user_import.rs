@@ -20,8 +20,8 @@ use uuid::Uuid;
 
 use super::{
     CliSession,
+    input_file::read_toml_file,
     output::{TableColumn, sanitize_char},
-    system::read_toml_file,
     templates::require_template_id,
 };
 

@@ -10,7 +10,7 @@ use super::restore_jobs::{
     self, RestoreJobCommand, array_items, format_timestamps, print_report, print_result,
     sanitized_text, start, wait_until_idle,
 };
-use crate::{CliSession, directory::confirm, output::Column};
+use crate::{CliSession, output::Column, prompt::confirm};
 
 const MAILBOXES: &[Column] = &[
     ("MAILBOX", "address"),

@@ -1,5 +1,4 @@
-//! `posthouse network`, `posthouse time` and `posthouse pickup`: named network groups, named time
-//! ranges and ETRN polling.
+//! `posthouse pickup`: polls other servers for queued mail with ETRN.
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
@@ -7,8 +6,6 @@ use serde_json::{Value, json};
 
 use super::{CliSession, output::Column, relay::SmtpServerArguments};
 
-const NETWORKS: &[Column] = &[("NAME", "name"), ("NETWORKS", "networks"), ("USED BY", "used_by")];
-const TIMES: &[Column] = &[("NAME", "name"), ("TIMES", "times"), ("USED BY", "used_by")];
 const PICKUPS: &[Column] = &[
     ("ID", "id"),
     ("SERVER", "host"),
@@ -16,58 +13,6 @@ const PICKUPS: &[Column] = &[
     ("MINUTES", "every"),
     ("DURING", "during"),
 ];
-
-#[derive(Debug, Subcommand)]
-pub enum NamedListCommand {
-    /// List all entries.
-    List,
-    /// Create or replace an entry.
-    Set {
-        /// Name of the entry.
-        name: String,
-        /// Its networks or times, such as 192.0.2.0/24 or 'Mon-Fri 08:00-18:00'.
-        #[arg(required = true)]
-        parts: Vec<String>,
-        /// A description.
-        #[arg(long, default_value = "")]
-        description: String,
-    },
-    /// Remove an entry that is not in use.
-    Remove {
-        /// Name of the entry.
-        name: String,
-    },
-}
-
-/// Runs a command on network groups or time ranges. `path` is `networks` or `times`, which is also
-/// the name of the field that holds the values.
-async fn run_named_list(
-    session: &CliSession,
-    command: NamedListCommand,
-    path: &str,
-    columns: &[Column],
-) -> Result<()> {
-    match command {
-        NamedListCommand::List => session.print_list(&session.get(path).await?, columns),
-        NamedListCommand::Set { name, parts, description } => {
-            let body = json!({ path: parts.join(", "), "description": description });
-            let set = session.put(&format!("{path}/{name}"), &body).await?;
-            session.print_success(&format!("{name} is set."), &set)
-        }
-        NamedListCommand::Remove { name } => {
-            let gone = session.delete(&format!("{path}/{name}")).await?;
-            session.print_success(&format!("{name} is gone."), &gone)
-        }
-    }
-}
-
-pub(super) async fn network(session: &CliSession, command: NamedListCommand) -> Result<()> {
-    run_named_list(session, command, "networks", NETWORKS).await
-}
-
-pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Result<()> {
-    run_named_list(session, command, "times", TIMES).await
-}
 
 /// A server that is polled with ETRN.
 #[derive(Debug, Args)]
@@ -104,22 +49,6 @@ pub enum EtrnCommand {
         /// Host name or id of the server.
         server: String,
     },
-}
-
-async fn find_etrn_server(session: &CliSession, wanted: Option<&str>) -> Result<(String, String)> {
-    let all = session.get("pickups").await?;
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let all = all.as_array().cloned().unwrap_or_default();
-    let known = all.iter().map(|one| (text(&one["id"]), text(&one["server"]["host"])));
-    let is_match = |(id, host): &(String, String)| {
-        wanted.is_none_or(|w| w == id || w.eq_ignore_ascii_case(host))
-    };
-    let mut found: Vec<_> = known.filter(is_match).collect();
-    match (found.pop(), found.len()) {
-        (Some(one), 0) => Ok(one),
-        (None, _) => bail!("there is no such server: see posthouse pickup list"),
-        _ => bail!("there are several: give the id that posthouse pickup list shows"),
-    }
 }
 
 pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<()> {
@@ -162,5 +91,21 @@ pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<(
             let gone = session.delete(&format!("pickups/{id}")).await?;
             session.print_success(&format!("{host} is asked no more."), &gone)
         }
+    }
+}
+
+async fn find_etrn_server(session: &CliSession, wanted: Option<&str>) -> Result<(String, String)> {
+    let all = session.get("pickups").await?;
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let all = all.as_array().cloned().unwrap_or_default();
+    let known = all.iter().map(|one| (text(&one["id"]), text(&one["server"]["host"])));
+    let is_match = |(id, host): &(String, String)| {
+        wanted.is_none_or(|w| w == id || w.eq_ignore_ascii_case(host))
+    };
+    let mut found: Vec<_> = known.filter(is_match).collect();
+    match (found.pop(), found.len()) {
+        (Some(one), 0) => Ok(one),
+        (None, _) => bail!("there is no such server: see posthouse pickup list"),
+        _ => bail!("there are several: give the id that posthouse pickup list shows"),
     }
 }

@@ -1,0 +1,142 @@
+//! `posthouse auth`: sign-in diagnostics, the keytab, and the dispatch of the other subcommands.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, bail};
+use clap::Subcommand;
+use hyper::Method;
+use posthouse_net::percent;
+use serde_json::{Value, json};
+
+use super::{CliSession, output::sanitize_char, time::format_timestamp};
+
+#[derive(Debug, Subcommand)]
+pub enum AuthCommand {
+    /// Explain why sign-ins failed and how to fix the cause.
+    Explain {
+        /// A user, or `last` for the most recent failures of all users.
+        #[arg(default_value = "last")]
+        name: String,
+        /// Maximum number of failures.
+        #[arg(long, default_value_t = 5)]
+        limit: usize,
+    },
+    /// Check everything that sign-in depends on, to find problems before users do.
+    Doctor,
+    /// Manage service accounts that may act as other users.
+    #[command(subcommand)]
+    Proxy(super::authentication::ProxyCommand),
+    /// Manage the client certificates that users sign in with.
+    #[command(subcommand)]
+    Certificate(super::authentication::ClientCertificateCommand),
+    /// List the Kerberos keys of this cluster.
+    Keytab,
+    /// Install a keytab on all nodes.
+    PutKeytab {
+        /// The keytab file.
+        file: PathBuf,
+    },
+    #[command(flatten)]
+    Credentials(super::credentials::CredentialCommand),
+}
+
+pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<()> {
+    match command {
+        AuthCommand::Explain { name, limit } => {
+            let mut path = format!("failures?limit={limit}");
+            if name != "last" {
+                path += &format!("&name={}", percent::encode(&name));
+            }
+            let failures = session.get(&path).await?;
+            explain(session, &failures)
+        }
+        AuthCommand::Doctor => doctor(session).await,
+        AuthCommand::Proxy(command) => super::authentication::proxy(session, command).await,
+        AuthCommand::Certificate(command) => {
+            super::authentication::certificate(session, command).await
+        }
+        AuthCommand::Credentials(command) => {
+            super::credentials::credentials(session, command).await
+        }
+        AuthCommand::Keytab => session.print_object(&session.get("keytab").await?),
+        AuthCommand::PutKeytab { file } => {
+            let keytab = std::fs::read(&file)
+                .with_context(|| format!("{} cannot be read", file.display()))?;
+            let response = session
+                .client
+                .send(Method::PUT, "keytab", "application/octet-stream", keytab)
+                .await?;
+            let response = serde_json::from_slice(&response).unwrap_or(Value::Null);
+            session.print_object(&response)
+        }
+    }
+}
+
+async fn doctor(session: &CliSession) -> Result<()> {
+    let findings = session.get("doctor").await?;
+    let failed = failed(&findings);
+    if session.json {
+        session.print_object(&findings)?;
+    } else {
+        print_findings(&findings);
+    }
+    if failed > 0 {
+        bail!("{failed} checks failed");
+    }
+    Ok(())
+}
+
+fn failed(findings: &Value) -> usize {
+    let all = findings.as_array().into_iter().flatten();
+    all.filter(|finding| finding["verdict"] == "failed").count()
+}
+
+fn print_findings(findings: &Value) {
+    for finding in findings.as_array().into_iter().flatten() {
+        let text = |key: &str| -> String {
+            finding[key].as_str().unwrap_or("").chars().map(sanitize_char).collect()
+        };
+        say!("{:8} {:12} {}", text("verdict"), text("check"), text("detail"));
+        let (directory, remedy) = (text("directory"), text("remedy"));
+        if !remedy.is_empty() {
+            let directory = if directory.is_empty() { directory } else { format!("{directory}: ") };
+            say!("{:22}{directory}{remedy}", "");
+        }
+    }
+}
+
+fn explain(session: &CliSession, failures: &Value) -> Result<()> {
+    for node in failures["silent"].as_array().into_iter().flatten() {
+        let node: String = node.as_str().unwrap_or("").chars().map(sanitize_char).collect();
+        eprintln!("{node} does not answer: what failed there is missing.");
+    }
+    if session.json {
+        return session.print_object(&failures["items"]);
+    }
+    let failures = failures["items"].as_array().cloned().unwrap_or_default();
+    if failures.is_empty() {
+        say!("No failed sign-on is remembered.");
+    }
+    for failure in failures {
+        let text = |key: &str| failure[key].as_str().unwrap_or("").escape_debug().to_string();
+        say!(
+            "{}  {} {} from {} ({}) at {}",
+            format_timestamp(&failure["at"]),
+            text("service"),
+            text("mechanism"),
+            text("address"),
+            text("name"),
+            text("node")
+        );
+        let codes = failure["codes"].as_array().into_iter().flatten();
+        let codes: Vec<_> = codes.filter_map(serde_json::Value::as_str).collect();
+        say!("  {} [{}]", text("reason"), codes.join(", "));
+        for finding in failure["findings"].as_array().into_iter().flatten() {
+            say!("  - {}", finding.as_str().unwrap_or(""));
+        }
+        for remedy in failure["remedies"].as_array().into_iter().flatten() {
+            say!("  → {}", remedy.as_str().unwrap_or(""));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,233 @@
+//! `posthouse source`: the external directories that accounts are synchronised from.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, bail};
+use clap::{Args, Subcommand};
+use posthouse_datadir::client::ApiError;
+use serde_json::{Value, json};
+
+use super::{
+    CliSession,
+    accounts::{set_fields, verify_fields_changed},
+    input_file::{read_json_file, read_toml_file},
+    output::Column,
+    prompt::PasswordArguments,
+};
+
+const SOURCES: &[Column] = &[
+    ("NAME", "name"),
+    ("DIRECTORY", "directory_domain"),
+    ("ENABLED", "enabled"),
+    ("READ", "read"),
+    ("FOLLOWS", "follows"),
+    ("ACCOUNTS", "accounts"),
+    ("PROBLEM", "problem"),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum SourceCommand {
+    /// List sources.
+    List,
+    /// Add a source from a TOML file that uses the field names of the API.
+    #[command(after_help = "\
+Example of a file:
+  name = 'Company AD'
+  directory_domain = 'ad.example.test'
+  bind_name = 'posthouse-read@ad.example.test'
+  bind_password = '…'
+  ca = '''-----BEGIN CERTIFICATE-----…'''")]
+    Add {
+        /// The TOML file.
+        file: PathBuf,
+        /// Show what would be mapped without adding the source.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Change the fields or the bind password of a source. If a change would send the password to a
+    /// different server, the password must be entered again.
+    #[command(after_help = "\
+Examples:
+  posthouse source set office enabled=false removal_threshold_percent=5
+  posthouse source set office 'controllers=[\"dc2.ad.example.test\"]' --password-file /root/password
+  posthouse source set office --password-file /root/new-password")]
+    Set(SourceSetArguments),
+    /// Synchronise a source now.
+    Sync {
+        /// Name of the source.
+        name: String,
+    },
+    /// Confirm that more accounts than the removal threshold allows have left the directory, and
+    /// disable them.
+    ConfirmRemovals {
+        /// Name of the source.
+        name: String,
+    },
+    /// Preview how the directory, or one of its entries, would be mapped. Nothing is changed.
+    #[command(after_help = "\
+Examples:
+  posthouse source preview office --entry anna
+  posthouse source preview office --entry anna --mapping new.json")]
+    Preview {
+        /// Name of the source.
+        name: String,
+        /// Login name, address, name or distinguished name of an entry.
+        #[arg(long)]
+        entry: String,
+        /// A mapping to test (JSON). Defaults to the stored mapping.
+        #[arg(long)]
+        mapping: Option<PathBuf>,
+    },
+    /// Show the mapping of a source, or replace it from a JSON file (`-` for standard input).
+    #[command(after_help = "\
+Example of a file:
+  { \"attributes\": { \"title\": [\"employeeType\", \"title\"] },
+    \"filters\": { \"contacts\": \"\" }, \"bases\": [\"ou=Staff,dc=example,dc=test\"] }")]
+    Mapping {
+        /// Name of the source.
+        name: String,
+        /// The JSON file with the new mapping.
+        #[arg(long)]
+        set: Option<PathBuf>,
+    },
+    /// Map only selected accounts, and add these to the selection. Members of a selected group are
+    /// included.
+    Choose {
+        /// Name of the source.
+        name: String,
+        /// Users and groups of the directory: login name, address, name or distinguished name.
+        #[arg(required = true)]
+        entries: Vec<String>,
+        /// Remove the entries from the selection.
+        #[arg(long)]
+        remove: bool,
+    },
+    /// Remove a source. Its accounts are disabled but keep their mail.
+    Remove {
+        /// Name of the source.
+        name: String,
+    },
+}
+
+/// The changes to a source.
+#[derive(Debug, Args)]
+pub struct SourceSetArguments {
+    /// Name of the source.
+    name: String,
+    /// Fields as `name=value`, named as in `source list --json`. A value that is valid JSON is
+    /// parsed as JSON.
+    #[arg(required_unless_present = "password_file")]
+    fields: Vec<String>,
+    #[command(flatten)]
+    password: PasswordArguments,
+}
+
+pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Result<()> {
+    match command {
+        SourceCommand::List => session.print_list(&session.get("sources").await?, SOURCES),
+        SourceCommand::Add { file, dry_run } => {
+            let body = read_toml_file(&file)?;
+            if dry_run {
+                return session.print_object(&session.post("sources/preview", &body).await?);
+            }
+            let created = session.post("sources", &body).await?;
+            session.print_success("The source was added and is being read.", &created)
+        }
+        SourceCommand::Set(change) => set_source(session, &change).await,
+        SourceCommand::Sync { name } => {
+            let id = source_id(session, &name).await?;
+            session.print_object(&session.post(&format!("sources/{id}/sync"), &json!({})).await?)
+        }
+        SourceCommand::ConfirmRemovals { name } => {
+            let id = source_id(session, &name).await?;
+            let report = session.post(&format!("sources/{id}/confirm"), &json!({})).await?;
+            session.print_object(&report)
+        }
+        SourceCommand::Preview { name, entry, mapping } => {
+            let id = source_id(session, &name).await?;
+            let mapping = mapping.as_deref().map(read_json_file).transpose()?;
+            let body = json!({ "entry": entry, "mapping": mapping });
+            let found = session.post(&format!("sources/{id}/entry"), &body).await?;
+            session.print_object(&found)
+        }
+        SourceCommand::Mapping { name, set } => {
+            let id = source_id(session, &name).await?;
+            let path = format!("sources/{id}/mapping");
+            match set {
+                None => session.print_object(&session.get(&path).await?),
+                Some(file) => {
+                    let created = session.put(&path, &read_json_file(&file)?).await?;
+                    session.print_success(
+                        "The mapping was changed; the source is being read.",
+                        &created,
+                    )
+                }
+            }
+        }
+        SourceCommand::Choose { name, entries, remove } => {
+            let id = source_id(session, &name).await?;
+            let body = json!({ "entries": entries, "remove": remove });
+            let created = session.post(&format!("sources/{id}/chosen"), &body).await?;
+            let text = match created["mapping"]["mode"] == "chosen" {
+                true => "Done; only the chosen are mapped.",
+                false => "Done; all are mapped.",
+            };
+            session.print_success(text, &created)
+        }
+        SourceCommand::Remove { name } => {
+            let id = source_id(session, &name).await?;
+            session.delete(&format!("sources/{id}")).await?;
+            session.print_success(
+                &format!("{name} was removed; its accounts stay, disabled."),
+                &Value::Null,
+            )
+        }
+    }
+}
+
+/// Changes a source. The password is never accepted as an argument, because arguments are visible
+/// to all users of the machine.
+async fn set_source(session: &CliSession, change: &SourceSetArguments) -> Result<()> {
+    let SourceSetArguments { name, fields, password } = change;
+    if fields.iter().any(|field| field.starts_with("bind_password=")) {
+        bail!("others would see the password here: leave it out and add --password-file FILE");
+    }
+    let path = format!("sources/{}", source_id(session, name).await?);
+    let before = session.get(&path).await?;
+    let user = before["bind_name"].as_str().unwrap_or_default().to_owned();
+    let mut wanted = before.clone();
+    set_fields(&mut wanted, fields)?;
+    let with_password = |wanted: &Value| -> Result<Value> {
+        let user = wanted["bind_name"].as_str().unwrap_or(&user);
+        let mut wanted = wanted.clone();
+        wanted["bind_password"] = json!(password.read(user)?.as_str());
+        Ok(wanted)
+    };
+    let after = if password.is_given() {
+        session.put(&path, &with_password(&wanted)?).await?
+    } else {
+        match session.put(&path, &wanted).await {
+            Err(error) if is_rejected_field(&error, "bind_password") => {
+                session.put(&path, &with_password(&wanted)?).await?
+            }
+            response => response?,
+        }
+    };
+    verify_fields_changed("sources", name, fields, (&before, &wanted, &after))?;
+    session.print_success(&format!("{name} was changed."), &Value::Null)
+}
+
+fn is_rejected_field(error: &anyhow::Error, field: &str) -> bool {
+    error.downcast_ref::<ApiError>().is_some_and(|refused| refused.field == field)
+}
+
+pub(super) async fn source_id(session: &CliSession, name: &str) -> Result<String> {
+    let sources = session.get("sources").await?;
+    let found = sources
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|source| source["name"].as_str() == Some(name));
+    let id = found.and_then(|source| source["id"].as_str());
+    id.map(str::to_owned).with_context(|| format!("there is no source {name}"))
+}
