@@ -98,6 +98,42 @@ fn problems(
     let mut add = |critical, message: String, remedy: &str| {
         problems.push(StatusProblem { grave: critical, message, remedy: remedy.to_owned() });
     };
+    cluster_problems(context, groups, &mut add);
+    if disk_free.is_some_and(|free| free < LOW_DISK_BYTES) {
+        add(
+            true,
+            "the disk is nearly full".to_owned(),
+            "Free some space: when it is full no mail is taken any more.",
+        );
+    }
+    directory_problems(context, &mut add);
+    for message in context.mail.problems() {
+        add(true, message, "Look at the settings of the filter, and at the server that it names.");
+    }
+    for message in context.mail.missing_records() {
+        add(
+            false,
+            message,
+            "Open \"DNS records\" and enter them where your domain is administered.",
+        );
+    }
+    for problem in context.plans().alerts() {
+        add(problem.grave, problem.message, &problem.remedy);
+    }
+    for document in context.directory.unreadable_documents() {
+        add(true, document.to_string(), UnreadableDocument::REMEDY);
+    }
+    problems.extend(tls::problems(context));
+    problems.sort_by_key(|problem| !problem.grave);
+    problems
+}
+
+/// Reports the problems of Raft groups, other nodes and stores.
+fn cluster_problems(
+    context: &HttpContext,
+    groups: &[RaftGroup],
+    add: &mut impl FnMut(bool, String, &str),
+) {
     for group in groups {
         if let Some(reason) = &group.failed {
             add(
@@ -134,13 +170,10 @@ fn problems(
             "Look at the line to its nodes, and whether a majority of them runs. Mail for it waits in the queue.",
         );
     }
-    if disk_free.is_some_and(|free| free < LOW_DISK_BYTES) {
-        add(
-            true,
-            "the disk is nearly full".to_owned(),
-            "Free some space: when it is full no mail is taken any more.",
-        );
-    }
+}
+
+/// Reports the problems of sources, domain membership, access rules and the keytab.
+fn directory_problems(context: &HttpContext, add: &mut impl FnMut(bool, String, &str)) {
     let sources = context.directory.sources();
     for source in sources.iter().filter(|source| source.enabled && !source.problem.is_empty()) {
         // This is critical, because users who were removed from the directory can still log in
@@ -175,23 +208,4 @@ fn problems(
             "Make a keytab in the directory and upload it under Kerberos.",
         );
     }
-    for message in context.mail.problems() {
-        add(true, message, "Look at the settings of the filter, and at the server that it names.");
-    }
-    for message in context.mail.missing_records() {
-        add(
-            false,
-            message,
-            "Open \"DNS records\" and enter them where your domain is administered.",
-        );
-    }
-    for problem in context.plans().alerts() {
-        add(problem.grave, problem.message, &problem.remedy);
-    }
-    for document in context.directory.unreadable_documents() {
-        add(true, document.to_string(), UnreadableDocument::REMEDY);
-    }
-    problems.extend(tls::problems(context));
-    problems.sort_by_key(|problem| !problem.grave);
-    problems
 }
