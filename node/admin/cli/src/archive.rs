@@ -1,43 +1,48 @@
 //! `posthouse archive`: archiving and retention rules, holds and search permissions.
 
+mod rules;
 mod search;
 mod verify;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::Result;
 use clap::{Args, Subcommand};
+use posthouse_api_types::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
 use posthouse_mime::utc;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{CliSession, format_utc, output::Column};
+use super::{CliSession, format_utc, output::TableColumn};
 
 const DIRECTIONS: [&str; 4] = ["in", "out", "internal", "relayed"];
 const MILLIS_PER_DAY: u64 = 24 * 3600 * 1000;
 
-const SCOPES: &[Column] = &[("DOMAIN", "domain"), ("ARCHIVED", "directions")];
-const RETENTION: &[Column] =
-    &[("DOMAIN", "domain"), ("ADDRESS", "address"), ("DIRECTION", "direction"), ("DAYS", "days")];
-const VOLUMES: &[Column] = &[
-    ("VOLUME", "id"),
-    ("MONTH", "month"),
-    ("STORE", "store"),
-    ("MESSAGES", "messages"),
-    ("ERASED", "erased"),
-    ("SEALED AT", "seal.number"),
-    ("PROBLEM", "problem"),
+const VOLUMES: &[TableColumn<ArchiveVolume>] = &[
+    ("VOLUME", |volume| json!(volume.id)),
+    ("MONTH", |volume| json!(volume.month)),
+    ("STORE", |volume| json!(volume.store)),
+    ("MESSAGES", |volume| json!(volume.messages)),
+    ("ERASED", |volume| json!(volume.erased)),
+    ("SEALED AT", |volume| json!(volume.seal.as_ref().map(|seal| seal.number))),
+    ("PROBLEM", |volume| json!(volume.problem)),
 ];
-const HOLDS: &[Column] = &[
-    ("ID", "id"),
-    ("ADDRESS", "address"),
-    ("MAILBOX", "mailbox"),
-    ("SINCE", "since"),
-    ("BEFORE", "before"),
-    ("REASON", "reason"),
-    ("BY", "by"),
-    ("PLACED", "at"),
+const HOLDS: &[TableColumn<HoldView>] = &[
+    ("ID", |hold| json!(hold.id)),
+    ("ADDRESS", |hold| json!(hold.address.as_deref().unwrap_or("everybody"))),
+    ("MAILBOX", |hold| json!(hold.mailbox)),
+    ("SINCE", |hold| json!(hold.since.map(format_utc))),
+    ("BEFORE", |hold| json!(hold.before.map(format_utc))),
+    ("REASON", |hold| json!(hold.reason)),
+    ("BY", |hold| json!(hold.by)),
+    ("PLACED", |hold| json!(format_utc(hold.at))),
 ];
-const SEARCHERS: &[Column] = &[("USER", "user"), ("DOMAINS", "domains")];
+const SEARCHERS: &[TableColumn<SearcherView>] = &[
+    ("USER", |searcher| json!(searcher.user)),
+    (
+        "DOMAINS",
+        |searcher| if searcher.domains.is_empty() { json!("all") } else { json!(searcher.domains) },
+    ),
+];
 
 /// Archive commands.
 #[derive(Debug, Subcommand)]
@@ -156,156 +161,56 @@ fn parse_date(text: &str) -> Result<u64, String> {
     seconds.map(|seconds| seconds * 1000).ok_or_else(|| "write a day such as 2026-01-31".to_owned())
 }
 
-/// Formats the timestamps in the `times` columns and substitutes `placeholders` for empty values,
-/// unless JSON output is requested.
-fn format_for_display(
-    session: &CliSession,
-    mut list: Value,
-    times: &[&str],
-    placeholders: &[(&str, &str)],
-) -> Value {
-    for row in list.as_array_mut().into_iter().flatten().filter(|_| !session.json) {
-        for key in times {
-            row[*key] = json!(row[*key].as_u64().map(format_utc));
-        }
-        for (key, word) in placeholders {
-            if row[*key].is_null() || row[*key] == json!([]) {
-                row[*key] = json!(word);
-            }
-        }
-    }
-    list
-}
-
-fn show_rules(session: &CliSession, rules: &Value) -> Result<()> {
-    if session.json {
-        return session.print_object(rules);
-    }
-    let placeholders = [("domain", "all"), ("directions", "nothing")];
-    match rules["scopes"] == json!([]) {
-        true => say!("Nothing is archived."),
-        false => session.print_list(
-            &format_for_display(session, rules["scopes"].clone(), &[], &placeholders),
-            SCOPES,
-        )?,
-    }
-    if rules["retention"] == json!([]) {
-        say!("\nWhat is in the archive stays for ever.");
-        return Ok(());
-    }
-    say!("");
-    let placeholders =
-        [("domain", "all"), ("address", "all"), ("direction", "all"), ("days", "for ever")];
-    session.print_list(
-        &format_for_display(session, rules["retention"].clone(), &[], &placeholders),
-        RETENTION,
-    )
-}
-
-/// Removes the rules of `kind` that match `selector`, and adds a rule with `new_value` if one is
-/// given.
-async fn replace_rule(
-    session: &CliSession,
-    kind: &str,
-    selector: Value,
-    new_value: Option<(&str, Value)>,
-) -> Result<()> {
-    let mut rules = session.get("archive/rules").await?;
-    let list = rules[kind].as_array_mut().context("the node's answer makes no sense")?;
-    list.retain(|rule| {
-        selector.as_object().into_iter().flatten().any(|(key, value)| rule[key] != *value)
-    });
-    if let Some((key, value)) = new_value {
-        let mut rule = selector;
-        rule[key] = value;
-        list.push(rule);
-    }
-    show_rules(session, &session.put("archive/rules", &rules).await?)
-}
-
 pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) -> Result<()> {
     if let ArchiveCommand::Verify { export: Some(file), .. } = &command {
         return verify::export(data, file, json).await;
     }
     let session = &CliSession::new(data, json)?;
-    let lower = |text: Option<String>| text.map(|text| text.to_lowercase());
     match command {
-        ArchiveCommand::Rules => show_rules(session, &session.get("archive/rules").await?),
+        ArchiveCommand::Rules => rules::show(session).await,
         ArchiveCommand::On { directions, domain } => {
-            let directions =
-                if directions.is_empty() { json!(DIRECTIONS) } else { json!(directions) };
-            replace_rule(
-                session,
-                "scopes",
-                json!({ "domain": lower(domain) }),
-                Some(("directions", directions)),
-            )
-            .await
+            rules::enable(session, domain, directions).await
         }
-        ArchiveCommand::Off { domain: None } => {
-            replace_rule(session, "scopes", json!({}), None).await
-        }
-        ArchiveCommand::Off { domain } => {
-            replace_rule(
-                session,
-                "scopes",
-                json!({ "domain": lower(domain) }),
-                Some(("directions", json!([]))),
-            )
-            .await
-        }
+        ArchiveCommand::Off { domain } => rules::disable(session, domain).await,
         ArchiveCommand::Keep { days, domain, address, direction } => {
-            let days = match (days.as_str(), days.parse::<u32>()) {
-                ("none", _) => None,
-                ("forever", _) => Some(Value::Null),
-                (_, Ok(days)) => Some(json!(days)),
-                _ => bail!("write a number of days, forever or none"),
-            };
-            let selector = json!({ "domain": lower(domain), "address": lower(address), "direction": direction });
-            replace_rule(session, "retention", selector, days.map(|days| ("days", days))).await
+            rules::set_retention(session, &days, domain, address, direction).await
         }
         ArchiveCommand::Holds => {
-            let (all, times) = (session.get("archive/holds").await?, ["since", "before", "at"]);
-            session.print_list(
-                &format_for_display(session, all, &times, &[("address", "everybody")]),
-                HOLDS,
-            )
+            let holds = session.get_as::<Vec<HoldView>>("archive/holds").await?;
+            session.print_rows(&holds.json, &holds.body, None, HOLDS)
         }
         ArchiveCommand::Hold { address, reason, days } => {
-            let hold = json!({ "address": address, "reason": reason, "since": days.since, "before": days.end_exclusive() });
-            let hold = session.post("archive/holds", &hold).await?;
-            let text = match hold["mailbox"] == true {
+            let input =
+                HoldInput { address, reason, since: days.since, before: days.end_exclusive() };
+            let hold = session.post_as::<HoldView>("archive/holds", &input).await?;
+            let text = match hold.mailbox {
                 true => "The hold is placed, on the archive and on the mailbox.",
                 false => "The hold is placed on the archive. No mailbox here has this address.",
             };
-            session.print_success(text, &hold)
+            session.print_success(text, &hold.json)
         }
         ArchiveCommand::Lift { id } => session.print_success(
             "The hold is lifted.",
             &session.delete(&format!("archive/holds/{id}")).await?,
         ),
         ArchiveCommand::Searchers => {
-            let all = session.get("archive/searchers").await?;
-            session.print_list(
-                &format_for_display(session, all, &[], &[("domains", "all")]),
-                SEARCHERS,
-            )
+            let searchers = session.get_as::<Vec<SearcherView>>("archive/searchers").await?;
+            session.print_rows(&searchers.json, &searchers.body, None, SEARCHERS)
         }
         ArchiveCommand::Grant { user, domains } => {
-            let created = session
-                .post("archive/searchers", &json!({ "user": user, "domains": domains }))
-                .await?;
-            session.print_success(&format!("{user} may search the archive."), &created)
+            let input = SearcherInput { user, domains };
+            let created = session.post("archive/searchers", &input).await?;
+            session.print_success(&format!("{} may search the archive.", input.user), &created)
         }
         ArchiveCommand::Revoke { user } => {
-            let found = session.find("users", &user).await?;
-            let id = found["id"].as_str().context("the node's answer makes no sense")?;
+            let id = session.id("users", &user).await?;
             let gone = session.delete(&format!("archive/searchers/{id}")).await?;
             session.print_success(&format!("{user} may search the archive no more."), &gone)
         }
         ArchiveCommand::Search(command) => search::run(session, command).await,
         ArchiveCommand::Volumes => {
-            session.print_list(&session.get("archive/volumes").await?, VOLUMES)
+            let volumes = session.get_as::<Vec<ArchiveVolume>>("archive/volumes").await?;
+            session.print_rows(&volumes.json, &volumes.body, None, VOLUMES)
         }
         ArchiveCommand::Verify { against, .. } => {
             verify::volumes(session, against.as_deref()).await

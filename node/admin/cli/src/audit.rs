@@ -1,25 +1,20 @@
 //! `posthouse audit`: the audit log.
 
 use anyhow::Result;
+use posthouse_api_types::AuditLine;
 use posthouse_net::percent;
 use serde_json::json;
 
-use super::{CliSession, output::Column, time::format_timestamp};
+use super::{CliSession, output::TableColumn, time::format_utc};
 
-const AUDIT: &[Column] = &[("WHEN", "at"), ("WHO", "who"), ("WHAT", "text")];
+const AUDIT: &[TableColumn<AuditLine>] = &[
+    ("WHEN", |line| json!(format_utc(line.at))),
+    ("WHO", |line| json!(line.who)),
+    ("WHAT", |line| json!(line.text)),
+];
 
 pub(super) async fn audit(session: &CliSession, search: &str, limit: usize) -> Result<()> {
-    let mut lines =
-        session.get(&format!("audit?limit={limit}&search={}", percent::encode(search))).await?;
-    if !session.json {
-        let entries = match lines.get_mut("items") {
-            Some(items) => items.as_array_mut(),
-            None => lines.as_array_mut(),
-        };
-        for line in entries.into_iter().flatten() {
-            let at = format_timestamp(&line["at"]);
-            line["at"] = json!(at);
-        }
-    }
-    session.print_list(&lines, AUDIT)
+    let path = format!("audit?limit={limit}&search={}", percent::encode(search));
+    let lines = session.get_as::<Vec<AuditLine>>(&path).await?;
+    session.print_rows(&lines.json, &lines.body, None, AUDIT)
 }

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use hyper::Method;
+use posthouse_api_types::FindingView;
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{CliSession, output::sanitize_char, time::format_timestamp};
+use super::{CliSession, sanitize::sanitized, time::format_timestamp};
 
 #[derive(Debug, Subcommand)]
 pub enum AuthCommand {
@@ -73,12 +74,12 @@ pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<(
 }
 
 async fn doctor(session: &CliSession) -> Result<()> {
-    let findings = session.get("doctor").await?;
-    let failed = failed(&findings);
+    let findings = session.get_as::<Vec<FindingView>>("doctor").await?;
+    let failed = findings.iter().filter(|finding| finding.verdict == "failed").count();
     if session.json {
-        session.print_object(&findings)?;
+        session.print_object(&findings.json)?;
     } else {
-        print_findings(&findings);
+        findings.iter().for_each(print_finding);
     }
     if failed > 0 {
         bail!("{failed} checks failed");
@@ -86,28 +87,20 @@ async fn doctor(session: &CliSession) -> Result<()> {
     Ok(())
 }
 
-fn failed(findings: &Value) -> usize {
-    let all = findings.as_array().into_iter().flatten();
-    all.filter(|finding| finding["verdict"] == "failed").count()
-}
-
-fn print_findings(findings: &Value) {
-    for finding in findings.as_array().into_iter().flatten() {
-        let text = |key: &str| -> String {
-            finding[key].as_str().unwrap_or("").chars().map(sanitize_char).collect()
-        };
-        say!("{:8} {:12} {}", text("verdict"), text("check"), text("detail"));
-        let (directory, remedy) = (text("directory"), text("remedy"));
-        if !remedy.is_empty() {
-            let directory = if directory.is_empty() { directory } else { format!("{directory}: ") };
-            say!("{:22}{directory}{remedy}", "");
-        }
+fn print_finding(finding: &FindingView) {
+    let FindingView { verdict, check, detail, directory, remedy } = finding;
+    let [verdict, check, detail, directory, remedy] =
+        [verdict, check, detail, directory, remedy].map(|text| sanitized(text));
+    say!("{verdict:8} {check:12} {detail}");
+    if !remedy.is_empty() {
+        let directory = if directory.is_empty() { directory } else { format!("{directory}: ") };
+        say!("{:22}{directory}{remedy}", "");
     }
 }
 
 fn explain(session: &CliSession, failures: &Value) -> Result<()> {
     for node in failures["silent"].as_array().into_iter().flatten() {
-        let node: String = node.as_str().unwrap_or("").chars().map(sanitize_char).collect();
+        let node = sanitized(node.as_str().unwrap_or(""));
         eprintln!("{node} does not answer: what failed there is missing.");
     }
     if session.json {

@@ -13,6 +13,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use posthouse_api_types::{BackupInput, ReadyBackup};
 use posthouse_backup::{
     BackupJob, Repository,
     file::{BackupTotals, FullRestore},
@@ -168,13 +169,13 @@ async fn create(
     plan: Option<&str>,
     point: Option<u64>,
 ) -> Result<()> {
-    let mut input = json!({ "passphrase": *arguments.passphrase(true)? });
-    if point.is_some() {
-        (input["plan"], input["point"]) =
-            (json!(plans::find(session, plan).await?.id), json!(point));
-    }
-    let ready = session.post("backups", &input).await?;
-    let id = ready["id"].as_str().context("the node's answer makes no sense")?;
+    let passphrase = arguments.passphrase(true)?.to_string();
+    let plan = match point {
+        Some(_) => Some(plans::find(session, plan).await?.id),
+        None => None,
+    };
+    let input = BackupInput { passphrase, plan, point };
+    let id = session.post_as::<ReadyBackup>("backups", &input).await?.id;
     // The file gets its final name only when it is complete.
     let mut part = arguments.file.clone().into_os_string();
     part.push(".part");

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use clap::Subcommand;
 use hyper::Method;
-use serde_json::{Value, json};
+use posthouse_api_types::{TlsInput, TlsView};
+use serde_json::Value;
 
 use super::CliSession;
 
@@ -43,24 +44,25 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
     match command {
         CertificateCommand::Show => session.print_object(&session.get("tls").await?),
         CertificateCommand::Set { certificate, key, second } => {
-            let mut body =
-                json!({ "certificate": read_file(&certificate)?, "key": read_file(&key)? });
+            let mut input = TlsInput {
+                certificate: read_file(&certificate)?,
+                key: read_file(&key)?.into(),
+                second_certificate: None,
+                second_key: None,
+            };
             if let Some([certificate, key]) = second.as_deref() {
-                body["second_certificate"] = read_file(certificate)?.into();
-                body["second_key"] = read_file(key)?.into();
+                input.second_certificate = Some(read_file(certificate)?);
+                input.second_key = Some(read_file(key)?.into());
             }
-            let response = session.put("tls", &body).await?;
-            let missing: Vec<&str> = response["missing"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter_map(Value::as_str)
-                .collect();
-            let warning = match missing.as_slice() {
+            let response = session.put_as::<TlsView>("tls", &input).await?;
+            let warning = match response.missing.as_slice() {
                 [] => String::new(),
                 names => format!(" Clients that ask for {} are warned.", names.join(", ")),
             };
-            session.print_success(&format!("All nodes use it within seconds.{warning}"), &response)
+            session.print_success(
+                &format!("All nodes use it within seconds.{warning}"),
+                &response.json,
+            )
         }
         CertificateCommand::Reset => {
             session.delete("tls").await?;

@@ -4,26 +4,9 @@ use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::ClusterOrder;
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{
-    CliSession,
-    cluster_invites::{admit, invite},
-    cluster_operation::ConfirmOptions,
-    cluster_status,
-    output::Column,
-    time::format_timestamp,
-};
-
-const INVITES: &[Column] = &[
-    ("ID", "id"),
-    ("STATE", "state"),
-    ("FOR", "host"),
-    ("MADE", "created"),
-    ("GOOD UNTIL", "expires"),
-    ("NODE", "node"),
-    ("WAITING", "waits"),
-];
+use super::{CliSession, cluster_invites, cluster_operation::ConfirmOptions, cluster_status};
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
@@ -154,20 +137,13 @@ Example, with two nodes of which the first is lost:
 pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Result<()> {
     match command {
         ClusterCommand::Status => status(session).await,
-        ClusterCommand::Invite { host, minutes } => invite(session, &host, minutes).await,
-        ClusterCommand::Invites => {
-            let mut list = session.get("cluster/invites").await?;
-            if !session.json {
-                for invite in list.as_array_mut().into_iter().flatten() {
-                    for key in ["created", "expires"] {
-                        invite[key] = json!(format_timestamp(&invite[key]));
-                    }
-                    invite["waits"] = invite["waiting"]["host"].clone();
-                }
-            }
-            session.print_list(&list, INVITES)
+        ClusterCommand::Invite { host, minutes } => {
+            cluster_invites::create(session, host, minutes).await
         }
-        ClusterCommand::Admit { host, yes } => admit(session, host.as_deref(), yes).await,
+        ClusterCommand::Invites => cluster_invites::list(session).await,
+        ClusterCommand::Admit { host, yes } => {
+            cluster_invites::admit(session, host.as_deref(), yes).await
+        }
         ClusterCommand::Revoke { id } => {
             session.delete(&format!("cluster/invites/{}", percent::encode(&id))).await?;
             session.print_success("The code of this invite is worthless now.", &Value::Null)

@@ -1,27 +1,39 @@
 //! The invites with which new nodes join the cluster.
 
-use anyhow::{Context, Result, bail, ensure};
-use posthouse_api_types::{InviteView, NewInvite, WaitingNode};
+use anyhow::{Result, bail, ensure};
+use posthouse_api_types::{AdmitInput, InviteInput, InviteView, NewInvite, WaitingNode};
 use serde_json::json;
 
-use super::{CliSession, prompt::prompt_to_continue, time::format_timestamp};
+use super::{CliSession, output::TableColumn, prompt::prompt_to_continue, time::format_utc};
 
-pub(super) async fn invite(session: &CliSession, host: &str, minutes: Option<u32>) -> Result<()> {
-    let body = json!({ "host": host, "minutes": minutes });
-    let response = session.post("cluster/invites", &body).await?;
+const INVITES: &[TableColumn<InviteView>] = &[
+    ("ID", |invite| json!(invite.id)),
+    ("STATE", |invite| json!(invite.state)),
+    ("FOR", |invite| json!(invite.host)),
+    ("MADE", |invite| json!(format_utc(invite.created))),
+    ("GOOD UNTIL", |invite| json!(format_utc(invite.expires))),
+    ("NODE", |invite| json!(invite.node)),
+    ("WAITING", |invite| json!(invite.waiting.as_ref().map(|node| &node.host))),
+];
+
+pub(super) async fn list(session: &CliSession) -> Result<()> {
+    let invites = session.get_as::<Vec<InviteView>>("cluster/invites").await?;
+    session.print_rows(&invites.json, &invites.body, None, INVITES)
+}
+
+pub(super) async fn create(session: &CliSession, host: String, minutes: Option<u32>) -> Result<()> {
+    let invite =
+        session.post_as::<NewInvite>("cluster/invites", &InviteInput { host, minutes }).await?;
     if session.json {
-        return session.print_object(&response);
+        return session.print_object(&invite.json);
     }
-    let invite: NewInvite = serde_json::from_value(response)
-        .context("the node's answer is not the one of this version")?;
     print_invite(&invite);
     Ok(())
 }
 
 /// Approves a node that is waiting to join.
 pub(super) async fn admit(session: &CliSession, host: Option<&str>, yes: bool) -> Result<()> {
-    let invites: Vec<InviteView> = serde_json::from_value(session.get("cluster/invites").await?)
-        .context("the node's answer is not the one of this version")?;
+    let invites = session.get_as::<Vec<InviteView>>("cluster/invites").await?.body;
     let matches_host =
         |node: &WaitingNode| host.is_none_or(|host| node.host.eq_ignore_ascii_case(host));
     let waiting = invites.into_iter().filter_map(|one| Some((one.id, one.waiting?)));
@@ -37,7 +49,7 @@ pub(super) async fn admit(session: &CliSession, host: Option<&str>, yes: bool) -
     }
     ensure!(yes || prompt_to_continue(session.json)?, "nothing was changed");
     let path = format!("cluster/invites/{invite}/admit");
-    let response = session.post(&path, &json!({ "fingerprint": fingerprint })).await?;
+    let response = session.post(&path, &AdmitInput { fingerprint }).await?;
     session.print_success(&format!("{host} may join; it knocks again by itself."), &response)
 }
 
@@ -45,7 +57,7 @@ pub(super) async fn admit(session: &CliSession, host: Option<&str>, yes: bool) -
 pub(super) fn print_invite(invite: &NewInvite) {
     say!("{}", invite.code);
     say!("");
-    say!("The code works once, until {}.", format_timestamp(&json!(invite.expires)));
+    say!("The code works once, until {}.", format_utc(invite.expires));
     say!("The set-up of the new node asks for it. Or, where that has a command line:");
     say!("  posthouse join CODE --host HOST --site SITE");
     say!("It has to reach one of: {}", invite.addresses.join(", "));

@@ -1,12 +1,11 @@
 //! Runs cluster operations: shows the plan, asks for confirmation and submits the operation.
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
-use posthouse_api_types::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus};
-use serde_json::json;
+use posthouse_api_types::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, OrderInput};
 
 use super::{
-    CliSession, cluster_invites::print_invite, output::sanitize_char, prompt::prompt_to_continue,
+    CliSession, cluster_invites::print_invite, prompt::prompt_to_continue, sanitize::sanitized,
 };
 
 /// Confirmation options.
@@ -84,15 +83,13 @@ impl CliSession {
         operation: &ClusterOrder,
         dry_run: bool,
     ) -> Result<ClusterOutcome> {
-        let body = json!({ "order": operation, "dry_run": dry_run });
-        let response = self.post("cluster/orders", &body).await?;
-        serde_json::from_value(response).context("the node's answer is not the one of this version")
+        let input = OrderInput { order: operation.clone(), dry_run };
+        Ok(self.post_as("cluster/orders", &input).await?.body)
     }
 
     /// Fetches the cluster status.
     pub(super) async fn cluster_status(&self) -> Result<ClusterStatus> {
-        let response = self.get("cluster").await?;
-        serde_json::from_value(response).context("the node's answer is not the one of this version")
+        Ok(self.get_as("cluster").await?.body)
     }
 
     /// Resolves a node number, a host name or the first label of a host name to a node id.
@@ -121,11 +118,10 @@ fn find_node(status: &ClusterStatus, name: &str) -> Result<u64> {
 }
 
 fn plan_lines(plan: &ClusterPlan) -> Vec<String> {
-    let clean = |text: &String| text.chars().map(sanitize_char).collect::<String>();
     let steps = plan.steps.iter().enumerate();
     let mut lines: Vec<String> =
-        steps.map(|(number, step)| format!("{}. {}", number + 1, clean(step))).collect();
-    lines.extend(plan.warnings.iter().map(|text| format!("! {}", clean(text))));
+        steps.map(|(number, step)| format!("{}. {}", number + 1, sanitized(step))).collect();
+    lines.extend(plan.warnings.iter().map(|text| format!("! {}", sanitized(text))));
     lines
 }
 

@@ -4,24 +4,31 @@ use std::{io::IsTerminal, path::PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use posthouse_api_types::{
+    AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, JoinInput, JoinedView,
+    KeysInput, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView, TlsName,
+};
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use serde_json::json;
+use uuid::Uuid;
 
 use super::{
     CliSession,
-    output::{Column, sanitize_char},
+    client::ApiResponse,
+    output::TableColumn,
     prompt::{PasswordArguments, confirm},
+    sanitize::sanitized,
     sources::source_id,
-    time::format_timestamp,
+    time::format_utc,
 };
 
-const MEMBERSHIPS: &[Column] = &[
-    ("DOMAIN", "domain"),
-    ("ACCOUNT", "account"),
-    ("HOSTS", "hosts"),
-    ("KEY VERSION", "key_version"),
-    ("PASSWORD SET", "password_set_at"),
-    ("MISSING NAMES", "missing"),
+const MEMBERSHIPS: &[TableColumn<MembershipView>] = &[
+    ("DOMAIN", |member| json!(member.domain)),
+    ("ACCOUNT", |member| json!(member.account)),
+    ("HOSTS", |member| json!(member.hosts)),
+    ("KEY VERSION", |member| json!(member.key_version)),
+    ("PASSWORD SET", |member| json!(format_utc(member.password_set))),
+    ("MISSING NAMES", |member| json!(member.missing)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -180,47 +187,31 @@ pub struct MembershipSelector {
 pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -> Result<()> {
     match command {
         DirectoryCommand::Join(arguments) => join(session, arguments).await,
-        DirectoryCommand::Look(connection) => {
-            session.print_object(&session.post("directories/look", &connection.json()?).await?)
+        DirectoryCommand::Look(connection) => session
+            .print_object(&session.post("directories/look", &connection.to_location()?).await?),
+        DirectoryCommand::List => {
+            let members = session.get_as::<Vec<MembershipView>>("directories").await?;
+            session.print_rows(&members.json, &members.body, None, MEMBERSHIPS)
         }
-        DirectoryCommand::List => list(session).await,
-        DirectoryCommand::RotateKey { which, now } => {
-            let id = id(session, &which).await?;
-            let path = format!("directories/{id}/rotate?now={now}");
-            let response = session.post(&path, &json!({})).await?;
-            let (before, after) = (&response["before"], &response["after"]);
-            let former = match now {
-                true => "Tickets with former ones are refused.".to_owned(),
-                false => {
-                    let until = format_timestamp(&response["overlap_until"]);
-                    format!("Tickets with version {before} are taken until {until}.")
-                }
-            };
-            let text = format!("The key has version {after} now. {former}");
-            session.print_success(&text, &response)
-        }
+        DirectoryCommand::RotateKey { which, now } => rotate_key(session, &which, now).await,
         DirectoryCommand::SetNames { which, by, names } => {
             let id = id(session, &which).await?;
-            let mut body = by.json()?;
-            if !names.is_empty() {
-                body["names"] = json!(names);
-            }
-            let response = session.post(&format!("directories/{id}/names"), &body).await?;
+            let input = NamesInput {
+                by: by.to_input()?,
+                names: Some(names).filter(|names| !names.is_empty()),
+            };
+            let response = session.post_as(&format!("directories/{id}/names"), &input).await?;
             notes(session, "All names are set.", "Not set for want of rights", &response)
         }
         DirectoryCommand::Leave { which, user, password, keep_source, yes } => {
             let id = id(session, &which).await?;
-            if !yes
-                && !confirm(
-                    "Leave the directory? Nobody can sign on with its tickets then.",
-                    session.json,
-                )?
-            {
+            let question = "Leave the directory? Nobody can sign on with its tickets then.";
+            if !yes && !confirm(question, session.json)? {
                 bail!("nothing was changed");
             }
-            let by = user.map(|user| AdminCredentials { user, password }.json()).transpose()?;
-            let body = json!({ "by": by, "keep_source": keep_source });
-            let response = session.post(&format!("directories/{id}/leave"), &body).await?;
+            let by = user.map(|user| AdminCredentials { user, password }.to_input()).transpose()?;
+            let input = LeaveInput { by, keep_source };
+            let response = session.post_as(&format!("directories/{id}/leave"), &input).await?;
             notes(
                 session,
                 "This cluster has left the directory.",
@@ -230,10 +221,8 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
         }
         DirectoryCommand::Keys { source, by, names, replace } => {
             let id = source_id(session, &source).await?;
-            let mut body = by.json()?;
-            body["names"] = json!(names);
-            body["replace"] = json!(replace);
-            session.print_object(&session.post(&format!("sources/{id}/keys"), &body).await?)
+            let input = KeysInput { by: by.to_input()?, names, replace };
+            session.print_object(&session.post(&format!("sources/{id}/keys"), &input).await?)
         }
         DirectoryCommand::Commands { domain, computer, names } => {
             let path = format!(
@@ -242,45 +231,37 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
                 percent::encode(&computer),
                 percent::encode(&names.join(","))
             );
-            print_commands(session, &session.get(&path).await?)
+            print_commands(session, &session.get_as(&path).await?)
         }
     }
 }
 
 async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
-    let mut connection = arguments.place.json()?;
-    let probe = session.post("directories/look", &connection).await?;
-    if probe["trusted"] == false {
-        connection["ca"] = json!(trust(session, &probe, arguments.trust.as_deref())?);
+    let JoinArguments { place, by, trust: fingerprint, computer, ou, names, replace } = arguments;
+    let mut place = place.to_location()?;
+    let probe = session.post_as::<DirectoryProbeView>("directories/look", &place).await?;
+    if !probe.trusted {
+        place.ca = trust(session, &probe, fingerprint.as_deref())?;
     }
-    let mut body = arguments.by.json()?;
-    for (name, value) in connection.as_object().into_iter().flatten() {
-        body[name] = value.clone();
-    }
-    body["computer"] = json!(arguments.computer);
-    body["ou"] = json!(arguments.ou);
-    body["names"] = json!(arguments.names);
-    body["replace"] = json!(arguments.replace);
-    let response = session.post("directories", &body).await?;
+    let input =
+        JoinInput { place, by: by.to_input()?, mail_domain: None, computer, ou, names, replace };
+    let joined = session.post_as::<JoinedView>("directories", &input).await?;
     if session.json {
-        return session.print_object(&response);
+        return session.print_object(&joined.json);
     }
-    say!(
-        "Joined {} as {}.",
-        sanitized_text(&response["domain"]),
-        sanitized_text(&response["account"])
-    );
-    say!("A test sign-on of {} was accepted.", sanitized_text(&response["proven"]));
-    for host in response["hosts"].as_array().into_iter().flatten() {
-        say!("Tickets are taken for {}.", sanitized_text(host));
+    let MembershipView { domain, account, hosts, .. } = &joined.membership;
+    say!("Joined {} as {}.", sanitized(domain), sanitized(account));
+    say!("A test sign-on of {} was accepted.", sanitized(&joined.proven));
+    for host in hosts {
+        say!("Tickets are taken for {}.", sanitized(host));
     }
-    for warning in response["warnings"].as_array().into_iter().flatten() {
-        say!("! {}", sanitized_text(warning));
+    for warning in &joined.warnings {
+        say!("! {}", sanitized(warning));
     }
-    for trust in response["trusts"].as_array().into_iter().flatten() {
+    for trust in &joined.trusts {
         say!(
             "Another domain, to be added by itself if its people have mail here: {}",
-            sanitized_text(trust)
+            sanitized(trust)
         );
     }
     say!("Accounts are being mapped: posthouse source list");
@@ -289,13 +270,13 @@ async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
 
 /// Returns the domain controller's certificate in PEM format, after the administrator has confirmed
 /// its fingerprint.
-fn trust(session: &CliSession, probe: &Value, fingerprint: Option<&str>) -> Result<String> {
-    let certificate = &probe["certificate"];
-    let (Some(actual), Some(pem)) =
-        (certificate["fingerprint"].as_str(), certificate["pem"].as_str())
-    else {
-        bail!("{}", sanitized_text(&probe["distrust"]));
-    };
+fn trust(
+    session: &CliSession,
+    probe: &DirectoryProbeView,
+    fingerprint: Option<&str>,
+) -> Result<String> {
+    let Some(certificate) = &probe.certificate else { bail!("{}", sanitized(&probe.distrust)) };
+    let (actual, pem) = (&certificate.fingerprint, &certificate.pem);
     let normalize = |text: &str| -> String {
         text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase()
     };
@@ -307,10 +288,10 @@ fn trust(session: &CliSession, probe: &Value, fingerprint: Option<&str>) -> Resu
         }
         return Ok(pem.to_owned());
     }
-    eprintln!("{}", sanitized_text(&probe["distrust"]));
-    eprintln!("The controller {} shows this certificate:", sanitized_text(&probe["controller"]));
-    eprintln!("  of          {}", sanitized_text(&certificate["subject"]));
-    eprintln!("  signed by   {}", sanitized_text(&certificate["issuer"]));
+    eprintln!("{}", sanitized(&probe.distrust));
+    eprintln!("The controller {} shows this certificate:", sanitized(&probe.controller));
+    eprintln!("  of          {}", sanitized(&certificate.subject));
+    eprintln!("  signed by   {}", sanitized(&certificate.issuer));
     eprintln!("  fingerprint {actual}");
     if session.json || !std::io::stdin().is_terminal() {
         bail!("compare the fingerprint with the controller's and give it: --trust {actual}");
@@ -322,25 +303,27 @@ fn trust(session: &CliSession, probe: &Value, fingerprint: Option<&str>) -> Resu
     }
 }
 
-async fn list(session: &CliSession) -> Result<()> {
-    let mut response = session.get("directories").await?;
-    if !session.json {
-        for row in response.as_array_mut().into_iter().flatten() {
-            let at = format_timestamp(&row["password_set"]);
-            row["password_set_at"] = json!(at);
+async fn rotate_key(session: &CliSession, which: &MembershipSelector, now: bool) -> Result<()> {
+    let path = format!("directories/{}/rotate?now={now}", id(session, which).await?);
+    let rotated = session.post_as::<RotatedView>(&path, &json!({})).await?;
+    let RotatedView { before, after, overlap_until } = rotated.body;
+    let former = match now {
+        true => "Tickets with former ones are refused.".to_owned(),
+        false => {
+            format!("Tickets with version {before} are taken until {}.", format_utc(overlap_until))
         }
-    }
-    session.print_list(&response, MEMBERSHIPS)
+    };
+    session.print_success(&format!("The key has version {after} now. {former}"), &rotated.json)
 }
 
-fn print_commands(session: &CliSession, response: &Value) -> Result<()> {
+fn print_commands(session: &CliSession, response: &ApiResponse<Vec<CommandsView>>) -> Result<()> {
     if session.json {
-        return session.print_object(response);
+        return session.print_object(&response.json);
     }
-    for part in response.as_array().into_iter().flatten() {
-        say!("# {}", sanitized_text(&part["title"]));
-        for line in part["lines"].as_array().into_iter().flatten() {
-            say!("{}", sanitized_text(line));
+    for part in &response.body {
+        say!("# {}", sanitized(&part.title));
+        for line in &part.lines {
+            say!("{}", sanitized(line));
         }
         say!("");
     }
@@ -358,53 +341,49 @@ fn notes(
     session: &CliSession,
     success_message: &str,
     warning_prefix: &str,
-    response: &Value,
+    response: &ApiResponse<NotesView>,
 ) -> Result<()> {
-    let notes: Vec<String> =
-        response["notes"].as_array().into_iter().flatten().map(sanitized_text).collect();
+    let notes: Vec<String> = response.notes.iter().map(|note| sanitized(note)).collect();
     let text = if notes.is_empty() {
         success_message.to_owned()
     } else {
         format!("{warning_prefix}: {}", notes.join("; "))
     };
-    session.print_success(&text, response)
+    session.print_success(&text, &response.json)
 }
 
-async fn id(session: &CliSession, which: &MembershipSelector) -> Result<String> {
-    let all = session.get("directories").await?;
-    let all = all.as_array().cloned().unwrap_or_default();
-    let wanted = which.domain.as_deref();
-    let is_match = |row: &&Value| {
-        wanted
-            .is_none_or(|name| row["domain"].as_str().is_some_and(|d| d.eq_ignore_ascii_case(name)))
-    };
-    let found: Vec<&Value> = all.iter().filter(is_match).collect();
+async fn id(session: &CliSession, which: &MembershipSelector) -> Result<Uuid> {
+    let mut found = session.get_as::<Vec<MembershipView>>("directories").await?.body;
+    if let Some(domain) = &which.domain {
+        found.retain(|member| member.domain.eq_ignore_ascii_case(domain));
+    }
     match found.as_slice() {
-        [one] => Ok(one["id"].as_str().unwrap_or_default().to_owned()),
+        [member] => Ok(member.id),
         [] => bail!("this cluster has joined no such directory: posthouse directory join"),
         _ => bail!("several directories are joined: name one"),
     }
 }
 
-fn sanitized_text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().chars().map(sanitize_char).collect()
-}
-
 impl DirectoryConnection {
-    fn json(&self) -> Result<Value> {
+    fn to_location(&self) -> Result<DirectoryLocation> {
         let ca = match &self.ca_file {
             None => String::new(),
             Some(path) => std::fs::read_to_string(path)
                 .with_context(|| format!("{} cannot be read", path.display()))?,
         };
-        let tls = if self.start_tls { "start_tls" } else { "ldaps" };
-        Ok(json!({ "domain": self.domain, "controllers": self.controllers, "tls": tls, "ca": ca }))
+        let tls = if self.start_tls { TlsName::StartTls } else { TlsName::Ldaps };
+        Ok(DirectoryLocation {
+            domain: self.domain.clone(),
+            controllers: self.controllers.clone(),
+            tls,
+            ca,
+        })
     }
 }
 
 impl AdminCredentials {
-    fn json(&self) -> Result<Value> {
+    fn to_input(&self) -> Result<AdministratorInput> {
         let password = self.password.read(&self.user)?;
-        Ok(json!({ "user": self.user, "password": password.as_str() }))
+        Ok(AdministratorInput { user: self.user.clone(), password })
     }
 }

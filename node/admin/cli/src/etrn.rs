@@ -2,16 +2,21 @@
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use posthouse_api_types::{EtrnServerInput, EtrnServerView};
+use serde_json::json;
 
-use super::{CliSession, output::Column, relay::SmtpServerArguments};
+use super::{
+    CliSession,
+    output::TableColumn,
+    relay::{SmtpServerArguments, print_transcript},
+};
 
-const PICKUPS: &[Column] = &[
-    ("ID", "id"),
-    ("SERVER", "host"),
-    ("DOMAINS", "domains"),
-    ("MINUTES", "every"),
-    ("DURING", "during"),
+const COLUMNS: &[TableColumn<EtrnServerView>] = &[
+    ("ID", |etrn| json!(etrn.id)),
+    ("SERVER", |etrn| json!(etrn.server.host)),
+    ("DOMAINS", |etrn| json!(etrn.domains)),
+    ("MINUTES", |etrn| json!(etrn.every)),
+    ("DURING", |etrn| json!(etrn.during)),
 ];
 
 /// A server that is polled with ETRN.
@@ -23,7 +28,7 @@ pub struct EtrnPollArguments {
     #[arg(long = "domain")]
     domains: Vec<String>,
     /// Polling interval in minutes.
-    #[arg(long, default_value_t = 15)]
+    #[arg(long, default_value_t = EtrnServerInput::default_interval())]
     every: u32,
     /// Poll only during this time range, named as in `posthouse time list`.
     #[arg(long, default_value = "")]
@@ -54,57 +59,54 @@ pub enum EtrnCommand {
 pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<()> {
     match command {
         EtrnCommand::List => {
-            let mut all = session.get("pickups").await?;
-            if !session.json {
-                for one in all.as_array_mut().into_iter().flatten() {
-                    one["host"] = one["server"]["host"].clone();
-                }
-            }
-            session.print_list(&all, PICKUPS)
+            let servers = session.get_as::<Vec<EtrnServerView>>("pickups").await?;
+            session.print_rows(&servers.json, &servers.body, None, COLUMNS)
         }
-        EtrnCommand::Add(new) => {
-            let EtrnPollArguments { server, mut domains, every, during } = *new;
-            if domains.is_empty() {
-                let all = session.get("domains").await?;
-                let all = all.get("items").unwrap_or(&all).as_array().cloned().unwrap_or_default();
-                let names = all.iter().filter_map(|domain| domain["name"].as_str());
-                domains = names.map(str::to_owned).collect();
-            }
-            let body = json!({
-                "server": server.into_request_body()?, "domains": domains, "every": every, "during": during,
-            });
-            let created = session.post("pickups", &body).await?;
-            let host = created["server"]["host"].as_str().unwrap_or_default();
-            session.print_success(&format!("{host} is asked every {every} minutes."), &created)
-        }
+        EtrnCommand::Add(arguments) => add(session, *arguments).await,
         EtrnCommand::Ask { server } => {
-            let (id, host) = find_etrn_server(session, server.as_deref()).await?;
-            let result = session.post(&format!("pickups/{id}/ask"), &json!({})).await?;
-            super::relay::print_transcript(
-                session,
-                &result,
-                &format!("{host} sends what waits there."),
-            )
+            let EtrnServerView { id, server, .. } = find(session, server.as_deref()).await?;
+            let result = session.post_as(&format!("pickups/{id}/ask"), &json!({})).await?;
+            print_transcript(session, &result, &format!("{} sends what waits there.", server.host))
         }
         EtrnCommand::Remove { server } => {
-            let (id, host) = find_etrn_server(session, Some(&server)).await?;
-            let gone = session.delete(&format!("pickups/{id}")).await?;
-            session.print_success(&format!("{host} is asked no more."), &gone)
+            let EtrnServerView { id, server, .. } = find(session, Some(&server)).await?;
+            let response = session.delete(&format!("pickups/{id}")).await?;
+            session.print_success(&format!("{} is asked no more.", server.host), &response)
         }
     }
 }
 
-async fn find_etrn_server(session: &CliSession, wanted: Option<&str>) -> Result<(String, String)> {
-    let all = session.get("pickups").await?;
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let all = all.as_array().cloned().unwrap_or_default();
-    let known = all.iter().map(|one| (text(&one["id"]), text(&one["server"]["host"])));
-    let is_match = |(id, host): &(String, String)| {
-        wanted.is_none_or(|w| w == id || w.eq_ignore_ascii_case(host))
+async fn add(session: &CliSession, arguments: EtrnPollArguments) -> Result<()> {
+    let EtrnPollArguments { server, domains, every, during } = arguments;
+    let input = EtrnServerInput {
+        domains: if domains.is_empty() { all_domains(session).await? } else { domains },
+        server: server.into_input()?,
+        every,
+        during,
+        description: String::new(),
+        disabled: false,
     };
-    let mut found: Vec<_> = known.filter(is_match).collect();
+    let created = session.post_as::<EtrnServerView>("pickups", &input).await?;
+    let text = format!("{} is asked every {every} minutes.", created.server.host);
+    session.print_success(&text, &created.json)
+}
+
+async fn all_domains(session: &CliSession) -> Result<Vec<String>> {
+    let all = session.get("domains").await?;
+    let all = all.get("items").unwrap_or(&all).as_array().into_iter().flatten();
+    Ok(all.filter_map(|domain| domain["name"].as_str()).map(str::to_owned).collect())
+}
+
+/// Returns the server with this id or host name or, if neither is given, the only server.
+async fn find(session: &CliSession, wanted: Option<&str>) -> Result<EtrnServerView> {
+    let mut found = session.get_as::<Vec<EtrnServerView>>("pickups").await?.body;
+    if let Some(wanted) = wanted {
+        found.retain(|etrn| {
+            wanted == etrn.id.to_string() || wanted.eq_ignore_ascii_case(&etrn.server.host)
+        });
+    }
     match (found.pop(), found.len()) {
-        (Some(one), 0) => Ok(one),
+        (Some(etrn), 0) => Ok(etrn),
         (None, _) => bail!("there is no such server: see posthouse pickup list"),
         _ => bail!("there are several: give the id that posthouse pickup list shows"),
     }

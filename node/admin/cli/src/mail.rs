@@ -5,17 +5,23 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
+use posthouse_api_types::{
+    Correction, DnsRecordView, DnsRecords, MessageEvent, MessageList, ScriptText,
+    SpamTrainingInput, UserRulesView,
+};
+use posthouse_filter::rules::SenderList;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{
-    CliSession,
-    output::{Column, sanitize_char},
-    time::format_timestamp,
-};
+use super::{CliSession, output::TableColumn, sanitize::sanitized, time::format_utc};
 
-const RECORDS: &[Column] =
-    &[("STATE", "state"), ("TYPE", "kind"), ("NAME", "name"), ("VALUE", "value"), ("NOW", "now")];
+const RECORDS: &[TableColumn<DnsRecordView>] = &[
+    ("STATE", |record| json!(record.state)),
+    ("TYPE", |record| json!(record.kind)),
+    ("NAME", |record| json!(record.name)),
+    ("VALUE", |record| json!(record.value)),
+    ("NOW", |record| json!(record.found)),
+];
 
 /// Selects messages.
 #[derive(Debug, Args)]
@@ -90,17 +96,17 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
     | RulesCommand::Set { user, .. }
     | RulesCommand::Away { user, .. }) = &command;
     let path = format!("users/{}/rules", session.id("users", user).await?);
-    let now = session.get(&path).await?;
-    let by_hand = text(&now, "by_hand");
+    let now = session.get_as::<UserRulesView>(&path).await?;
+    let by_hand = &now.by_hand;
     let wanted = match &command {
-        RulesCommand::Show { .. } if session.json => return session.print_object(&now),
+        RulesCommand::Show { .. } if session.json => return session.print_object(&now.json),
         RulesCommand::Show { .. } => {
             if !by_hand.is_empty() {
                 eprintln!("These are not in use: the script {by_hand:?} is, which --json shows.");
             }
-            let lines = serde_json::to_string_pretty(&now["rules"])?;
+            let lines = serde_json::to_string_pretty(&json!(now.rules))?;
             for line in lines.lines() {
-                say!("{}", line.chars().map(sanitize_char).collect::<String>());
+                say!("{}", sanitized(line));
             }
             return Ok(());
         }
@@ -113,19 +119,14 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
             )
         }
         RulesCommand::Away { text, until, .. } => {
-            let mut rules = now["rules"].clone();
-            match text {
-                Some(text) => {
-                    let until = until.as_deref().unwrap_or_default();
-                    let away = &mut rules["away"];
-                    away["enabled"] = json!(true);
-                    away["text"] = json!(text);
-                    away["from"] = json!("");
-                    away["until"] = json!(until);
-                }
-                None => rules["away"]["enabled"] = json!(false),
+            let mut rules = now.rules.clone();
+            rules.away.enabled = text.is_some();
+            if let Some(text) = text {
+                rules.away.text = text.clone();
+                rules.away.from = String::new();
+                rules.away.until = until.clone().unwrap_or_default();
             }
-            rules
+            json!(rules)
         }
     };
     session.print_success(
@@ -143,8 +144,9 @@ async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: b
         bail!("name the id of a message; --allow is for one that is wanted");
     }
     let path = format!("messages/{}/wrong", percent_encode_all(id));
-    let done = session.post(&path, &json!({ "spam": is == Classification::Spam })).await?;
-    let (problem, author) = (text(&done, "problem"), text(&done, "author"));
+    let input = SpamTrainingInput { spam: is == Classification::Spam };
+    let done = session.post_as::<Correction>(&path, &input).await?;
+    let (problem, author) = (done.problem.as_str(), done.author.as_str());
     if !problem.is_empty() && author.is_empty() {
         bail!("{problem}");
     }
@@ -154,8 +156,7 @@ async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: b
         ("", false) => String::new(),
         (_, false) => format!(" With --allow, mail of {author} is always taken."),
         (_, true) => {
-            for domain in done["domains"].as_array().into_iter().flatten().filter_map(Value::as_str)
-            {
+            for domain in &done.domains {
                 update_sender_lists(
                     session,
                     &format!("domains/{domain}/senders"),
@@ -167,7 +168,7 @@ async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: b
             format!(" Mail of {author} is always taken, if it is proven to come from there.")
         }
     };
-    session.print_success(&format!("{learnt}{more}"), &done)
+    session.print_success(&format!("{learnt}{more}"), &done.json)
 }
 
 /// Whether `typed` names the `stored` list entry. `@domain` and `*@domain` are stored as `domain`.
@@ -184,16 +185,14 @@ async fn update_sender_lists(
     action: SenderAction,
     senders: &[String],
 ) -> Result<Value> {
-    let mut lists = session.get(path).await?;
-    for (name, list_action) in [("allow", SenderAction::Allow), ("block", SenderAction::Block)] {
-        let list = lists.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
-        let mut list: Vec<String> =
-            list.iter().filter_map(|one| one.as_str().map(str::to_owned)).collect();
-        list.retain(|one| !senders.iter().any(|sender| is_same_entry(sender, one)));
+    let mut lists = session.get_as::<SenderList>(path).await?.body;
+    for (list, list_action) in
+        [(&mut lists.allow, SenderAction::Allow), (&mut lists.block, SenderAction::Block)]
+    {
+        list.retain(|entry| !senders.iter().any(|sender| is_same_entry(sender, entry)));
         if list_action == action {
-            list.extend(senders.iter().cloned());
+            list.extend_from_slice(senders);
         }
-        lists[name] = json!(list);
     }
     session.put(path, &lists).await
 }
@@ -257,17 +256,17 @@ pub(super) async fn script(session: &CliSession, command: ScriptCommand) -> Resu
     };
     match command {
         ScriptCommand::Show { domain } => {
-            let script = session.get(&path(domain).await?).await?;
+            let script = session.get_as::<ScriptText>(&path(domain).await?).await?;
             if session.json {
-                return session.print_object(&script);
+                return session.print_object(&script.json);
             }
-            say!("{}", text(&script, "text").trim_end());
+            say!("{}", script.text.trim_end());
             Ok(())
         }
         ScriptCommand::Set { file, domain } => {
-            let text = read(&file)?;
-            let set = session.put(&path(domain).await?, &json!({ "text": text })).await?;
-            let what = if text.trim().is_empty() {
+            let script = ScriptText { text: read(&file)? };
+            let set = session.put(&path(domain).await?, &script).await?;
+            let what = if script.text.trim().is_empty() {
                 "There is no script now."
             } else {
                 "The script is in use."
@@ -277,13 +276,9 @@ pub(super) async fn script(session: &CliSession, command: ScriptCommand) -> Resu
     }
 }
 
-fn text<'a>(value: &'a Value, key: &str) -> &'a str {
-    value.get(key).and_then(Value::as_str).unwrap_or_default()
-}
-
-fn format_spam_score(value: &Value) -> String {
-    let tenths = value.get("points").and_then(Value::as_i64).unwrap_or(0);
-    format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
+fn format_spam_score(tenths: i32) -> String {
+    let size = tenths.unsigned_abs();
+    format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, size / 10, size % 10)
 }
 
 pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -> Result<()> {
@@ -294,46 +289,41 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
     if arguments.refused {
         query += "&what=refused";
     }
-    let found =
-        session.get(&format!("{query}&text={}", percent_encode_all(&arguments.text))).await?;
+    let path = format!("{query}&text={}", percent_encode_all(&arguments.text));
+    let found = session.get_as::<MessageList>(&path).await?;
     if session.json {
-        return session.print_object(&found);
+        return session.print_object(&found.json);
     }
-    let events = found.get("items").and_then(Value::as_array).cloned().unwrap_or_default();
-    let mut last = String::new();
-    for event in &events {
-        let id = text(event, "id");
-        if id != last {
-            let subject = text(event, "subject");
+    let mut last_id = "";
+    for event in &found.items {
+        let MessageEvent { id, subject, .. } = event;
+        if id != last_id {
             let subject = if subject.is_empty() { String::new() } else { format!("  {subject:?}") };
-            say!("{}{id}{subject}", if last.is_empty() { "" } else { "\n" });
-            id.clone_into(&mut last);
+            say!("{}{id}{subject}", if last_id.is_empty() { "" } else { "\n" });
+            last_id = id;
         }
-        let to = event.get("to").and_then(Value::as_array).cloned().unwrap_or_default();
-        let to: Vec<&str> = to.iter().filter_map(Value::as_str).collect();
-        let junk = if event.get("junk") == Some(&json!(true)) { ", into Junk" } else { "" };
-        say!(
-            "  {} {} {} → {}: {}{junk}",
-            format_timestamp(&event["at"]),
-            text(event, "what"),
-            if text(event, "from").is_empty() { "<>" } else { text(event, "from") },
-            to.join(", "),
-            text(event, "text"),
-        );
-        if !text(event, "by").is_empty() {
-            say!("    {} ({} points)", text(event, "by"), format_spam_score(event));
-        }
-        for reason in event.get("because").and_then(Value::as_array).into_iter().flatten() {
-            say!("    {:>5}  {}", format_spam_score(reason), text(reason, "text"));
-        }
+        print_event(event);
     }
-    if events.is_empty() {
+    if found.items.is_empty() {
         say!("(none within the last 30 days)");
     }
-    for host in found.get("silent").and_then(Value::as_array).into_iter().flatten() {
-        say!("{} does not say what happened there.", host.as_str().unwrap_or_default());
+    for host in &found.silent {
+        say!("{host} does not say what happened there.");
     }
     Ok(())
+}
+
+fn print_event(event: &MessageEvent) {
+    let MessageEvent { at, what, from, to, text, .. } = event;
+    let from = if from.is_empty() { "<>" } else { from };
+    let junk = if event.junk { ", into Junk" } else { "" };
+    say!("  {} {what} {from} → {}: {text}{junk}", format_utc(*at), to.join(", "));
+    if !event.by.is_empty() {
+        say!("    {} ({} points)", event.by, format_spam_score(event.points));
+    }
+    for reason in &event.because {
+        say!("    {:>5}  {}", format_spam_score(reason.points), reason.text);
+    }
 }
 
 pub(super) async fn dns(session: &CliSession, domain: Option<String>) -> Result<()> {
@@ -343,19 +333,12 @@ pub(super) async fn dns(session: &CliSession, domain: Option<String>) -> Result<
             let all = session.get("domains").await?;
             let all = all.get("items").unwrap_or(&all).as_array().cloned().unwrap_or_default();
             let primary = all.iter().find(|one| one.get("primary") == Some(&json!(true)));
-            primary.map(|one| text(one, "name").to_owned()).unwrap_or_default()
+            primary.and_then(|one| one["name"].as_str()).unwrap_or_default().to_owned()
         }
     };
     let id = session.id("domains", &domain).await?;
-    let mut records = session.get(&format!("domains/{id}/records")).await?;
-    if !session.json {
-        for record in records.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten() {
-            let found = record.get("found").and_then(Value::as_array).cloned().unwrap_or_default();
-            let found: Vec<&str> = found.iter().filter_map(Value::as_str).collect();
-            record["now"] = json!(found.join(", "));
-        }
-    }
-    session.print_list(&records, RECORDS)?;
+    let records = session.get_as::<DnsRecords>(&format!("domains/{id}/records")).await?;
+    session.print_rows(&records.json, &records.items, None, RECORDS)?;
     if !session.json {
         say!("Whole values: posthouse dns {domain} --json");
     }

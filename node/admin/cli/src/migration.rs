@@ -7,18 +7,34 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use posthouse_api_types::{
+    FoundOwner, FoundOwners, MigrationCutoverInput, MigrationInput, MigrationList,
+    MigrationRunInput, MigrationUserInput, MigrationUserList, MigrationUserView,
+    MigrationUsersInput,
+};
+use posthouse_migration::{MigrationJob, MigrationPlan, MigrationSettings};
+use serde_json::json;
+use uuid::Uuid;
 
-use self::{progress::wait_for_runs, sources::MigrationSources};
-use super::{CliSession, accounts::set_fields, output::Column, relay::SmtpServerArguments};
+use self::{
+    progress::wait_for_runs,
+    sources::{MigrationSources, SourcesWithPasswords},
+};
+use super::{
+    CliSession, accounts::set_fields, output::TableColumn, relay::SmtpServerArguments,
+    sanitize::sanitized,
+};
 
-const MIGRATION_COLUMNS: &[Column] = &[
-    ("MOVE", "settings.name"),
-    ("STATE", "state"),
-    ("SHARES THE DOMAIN", "settings.shares_domain"),
+const MIGRATION_COLUMNS: &[TableColumn<MigrationPlan>] = &[
+    ("MOVE", |plan| json!(plan.settings.name)),
+    ("STATE", |plan| json!(plan.state)),
+    ("SHARES THE DOMAIN", |plan| json!(plan.settings.shares_domain)),
 ];
-const DISCOVERED_COLUMNS: &[Column] =
-    &[("NAME THERE", "login"), ("USER HERE", "user"), ("FILES", "paths")];
+const DISCOVERED_COLUMNS: &[TableColumn<FoundOwner>] = &[
+    ("NAME THERE", |owner| json!(owner.login)),
+    ("USER HERE", |owner| json!(owner.user)),
+    ("FILES", |owner| json!(owner.paths)),
+];
 
 #[derive(Debug, Args)]
 pub struct MigrationSelector {
@@ -33,6 +49,49 @@ pub struct UserSelection {
     /// Local user names or addresses. Defaults to all users of the migration.
     users: Vec<String>,
     /// Do not wait for completion.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct AddUsersArguments {
+    /// Name of the migration.
+    name: String,
+    /// USER, or USER=NAME if the login name on the source server is not the user's address.
+    users: Vec<String>,
+    /// Add all users of this domain.
+    #[arg(long)]
+    domain: Option<String>,
+    /// The source server identifies the users of --domain by name, without the domain.
+    #[arg(long, requires = "domain")]
+    short_names: bool,
+    /// Add all local users who were found in the file source.
+    #[arg(long)]
+    found: bool,
+    /// A file with lines of the form `local user;source name;source password`, or `-` for
+    /// standard input.
+    #[arg(long)]
+    file: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct CutoverArguments {
+    /// Name of the migration.
+    name: String,
+    /// Local user names or addresses.
+    #[arg(required_unless_present_any = ["domain", "all"])]
+    users: Vec<String>,
+    /// Switch all users of this domain.
+    #[arg(long, conflicts_with = "users")]
+    domain: Option<String>,
+    /// Switch all users of the migration.
+    #[arg(long, conflicts_with_all = ["users", "domain"])]
+    all: bool,
+    /// Switch back to the source server. Mail that was delivered here in the meantime remains
+    /// here.
+    #[arg(long)]
+    back: bool,
+    /// Do not wait for the final run.
     #[arg(long)]
     no_wait: bool,
 }
@@ -67,25 +126,7 @@ pub enum MigrationCommand {
     /// List the users found in a file source, and the local users that they map to.
     Found(MigrationSelector),
     /// Add users to a migration, or change their names and passwords on the source server.
-    People {
-        /// Name of the migration.
-        name: String,
-        /// USER, or USER=NAME if the login name on the source server is not the user's address.
-        users: Vec<String>,
-        /// Add all users of this domain.
-        #[arg(long)]
-        domain: Option<String>,
-        /// The source server identifies the users of --domain by name, without the domain.
-        #[arg(long, requires = "domain")]
-        short_names: bool,
-        /// Add all local users who were found in the file source.
-        #[arg(long)]
-        found: bool,
-        /// A file with lines of the form `local user;source name;source password`, or `-` for
-        /// standard input.
-        #[arg(long)]
-        file: Option<PathBuf>,
-    },
+    People(AddUsersArguments),
     /// Remove users from a migration. Data that was already migrated remains.
     Drop {
         /// Name of the migration.
@@ -127,26 +168,7 @@ pub enum MigrationCommand {
     },
     /// Cut users over to this server. Their mail is delivered here from now on, and a final run
     /// copies the remaining items.
-    Switch {
-        /// Name of the migration.
-        name: String,
-        /// Local user names or addresses.
-        #[arg(required_unless_present_any = ["domain", "all"])]
-        users: Vec<String>,
-        /// Switch all users of this domain.
-        #[arg(long, conflicts_with = "users")]
-        domain: Option<String>,
-        /// Switch all users of the migration.
-        #[arg(long, conflicts_with_all = ["users", "domain"])]
-        all: bool,
-        /// Switch back to the source server. Mail that was delivered here in the meantime remains
-        /// here.
-        #[arg(long)]
-        back: bool,
-        /// Do not wait for the final run.
-        #[arg(long)]
-        no_wait: bool,
-    },
+    Switch(CutoverArguments),
     /// Finish a migration. Its passwords are deleted, its reports are kept, and mail for all its
     /// users is delivered here.
     Finish(MigrationSelector),
@@ -154,45 +176,36 @@ pub enum MigrationCommand {
     Remove(MigrationSelector),
 }
 
-fn items(list: &Value) -> &[Value] {
-    list["items"].as_array().map_or(&[], Vec::as_slice)
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 /// Returns the API path of the migration with this name or id.
 async fn path(session: &CliSession, name: &str) -> Result<String> {
-    let all = session.get("migrations").await?;
-    let is_match =
-        |plan: &&Value| text(&plan["settings"]["name"]) == name || text(&plan["id"]) == name;
-    match items(&all).iter().filter(is_match).collect::<Vec<_>>()[..] {
-        [plan] => Ok(format!("migrations/{}", text(&plan["id"]))),
+    let mut plans = session.get_as::<MigrationList>("migrations").await?.body.items;
+    plans.retain(|plan| plan.settings.name == name || plan.id.to_string() == name);
+    match plans.as_slice() {
+        [plan] => Ok(format!("migrations/{}", plan.id)),
         [] => bail!("there is no move {name}: `posthouse migration list` shows them"),
         _ => bail!("several moves are called {name}: give the id, which `list --json` shows"),
     }
 }
 
 /// Resolves user names to ids. Returns `None`, which selects all users, if no names are given.
-async fn user_ids(session: &CliSession, users: &[String]) -> Result<Option<Vec<String>>> {
+async fn user_ids(session: &CliSession, users: &[String]) -> Result<Option<Vec<Uuid>>> {
     let mut ids = Vec::new();
     for user in users {
-        ids.push(session.id("users", user).await?);
+        ids.push(session.id("users", user).await?.parse()?);
     }
     Ok(Some(ids).filter(|ids| !ids.is_empty()))
 }
 
-async fn domain_id(session: &CliSession, domain: Option<String>) -> Result<Option<String>> {
+async fn domain_id(session: &CliSession, domain: Option<String>) -> Result<Option<Uuid>> {
     match domain {
-        Some(domain) => session.id("domains", &domain).await.map(Some),
+        Some(domain) => Ok(Some(session.id("domains", &domain).await?.parse()?)),
         None => Ok(None),
     }
 }
 
 /// Reads lines of the form `user;login;password`. The password is the rest of the line and may
 /// contain separators.
-fn read_users_file(file: &Path) -> Result<Vec<Value>> {
+fn read_users_file(file: &Path) -> Result<Vec<MigrationUserInput>> {
     let all = match file.to_str() {
         Some("-") => std::io::read_to_string(std::io::stdin()),
         _ => std::fs::read_to_string(file),
@@ -200,8 +213,11 @@ fn read_users_file(file: &Path) -> Result<Vec<Value>> {
     let all = all.with_context(|| format!("{} cannot be read", file.display()))?;
     let person = |line: &str| {
         let mut parts = line.splitn(3, [';', '\t']);
-        let (user, login) = (parts.next(), parts.next().unwrap_or_default());
-        json!({ "user": user, "login": login, "password": parts.next().filter(|it| !it.is_empty()) })
+        MigrationUserInput {
+            user: parts.next().unwrap_or_default().to_owned(),
+            login: parts.next().unwrap_or_default().to_owned(),
+            password: parts.next().filter(|it| !it.is_empty()).map(|it| it.to_owned().into()),
+        }
     };
     Ok(all
         .trim_start_matches('\u{feff}')
@@ -211,17 +227,20 @@ fn read_users_file(file: &Path) -> Result<Vec<Value>> {
         .collect())
 }
 
-async fn run_job(session: &CliSession, job: &str, selection: UserSelection) -> Result<()> {
-    let (path, users) =
-        (path(session, &selection.name).await?, user_ids(session, &selection.users).await?);
-    let all = session.post(&format!("{path}/runs"), &json!({ "job": job, "users": users })).await?;
+/// Returns whether `user` is one of `ids`. `None` selects all users.
+fn is_among(ids: Option<&[Uuid]>, user: &MigrationUserView) -> bool {
+    ids.is_none_or(|ids| ids.contains(&user.person.account))
+}
+
+async fn run_job(session: &CliSession, job: MigrationJob, selection: UserSelection) -> Result<()> {
+    let path = path(session, &selection.name).await?;
+    let input = MigrationRunInput { job, users: user_ids(session, &selection.users).await? };
+    let all = session.post(&format!("{path}/runs"), &input).await?;
     if selection.no_wait {
         return session
             .print_success("It runs. `posthouse migration status` shows how far it is.", &all);
     }
-    let is_selected =
-        |one: &Value| users.as_ref().is_none_or(|ids| ids.iter().any(|id| one["account"] == **id));
-    wait_for_runs(session, &path, is_selected, false).await
+    wait_for_runs(session, &path, |user| is_among(input.users.as_deref(), user), false).await
 }
 
 async fn run_action(
@@ -238,71 +257,27 @@ async fn run_action(
 pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -> Result<()> {
     use MigrationCommand as C;
     match command {
-        C::List => session.print_list(&session.get("migrations").await?, MIGRATION_COLUMNS),
-        C::Add { name, origins } => {
-            let (origins, passwords) = origins.read()?;
-            if origins.is_empty() {
-                bail!("say where from: --imap, --dav or --files");
-            }
-            let body =
-                json!({ "settings": { "name": name, "origins": origins }, "passwords": passwords });
-            let plan = session.post("migrations", &body).await?;
-            session.print_success(
-                &format!("Next, say who moves: posthouse migration people {name} --domain DOMAIN"),
-                &plan,
-            )
+        C::List => {
+            let plans = session.get_as::<MigrationList>("migrations").await?;
+            session.print_rows(&plans.json, &plans.items, None, MIGRATION_COLUMNS)
         }
+        C::Add { name, origins } => add(session, &name, &origins).await,
         C::Show(which) => {
             session.print_object(&session.get(&path(session, &which.name).await?).await?)
         }
-        C::Set { name, fields, origins } => {
-            let path = path(session, &name).await?;
-            let mut settings = session.get(&path).await?["settings"].take();
-            set_fields(&mut settings, &fields)?;
-            let (origins, passwords) = origins.read()?;
-            if !origins.is_empty() {
-                settings["origins"] = origins.into();
-            }
-            let plan = session
-                .put(&path, &json!({ "settings": settings, "passwords": passwords }))
-                .await?;
-            session.print_success("Changed.", &plan)
-        }
-        C::Found(which) => {
-            let found =
-                session.get(&format!("{}/found", path(session, &which.name).await?)).await?;
-            session.print_list(&found, DISCOVERED_COLUMNS)?;
-            for problem in found["problems"].as_array().into_iter().flatten() {
-                eprintln!("{}", progress::sanitized_text(problem));
-            }
-            Ok(())
-        }
-        C::People { name, users, domain, short_names, found, file } => {
-            let path = path(session, &name).await?;
-            let mut people = file.as_deref().map(read_users_file).transpose()?.unwrap_or_default();
-            people.extend(users.iter().map(|user| {
-                let (user, login) = user.split_once('=').unwrap_or((user, ""));
-                json!({ "user": user, "login": login })
-            }));
-            if found {
-                let found = session.get(&format!("{path}/found")).await?;
-                let known = items(&found).iter().filter(|one| one["user"].is_string());
-                people
-                    .extend(known.map(|one| json!({ "user": one["user"], "login": one["login"] })));
-            }
-            let body = json!({ "people": people, "domain": domain_id(session, domain).await?, "short_names": short_names });
-            progress::print(session, &session.post(&format!("{path}/people"), &body).await?)
-        }
+        C::Set { name, fields, origins } => set(session, &name, &fields, &origins).await,
+        C::Found(which) => list_owners(session, &which.name).await,
+        C::People(arguments) => add_users(session, arguments).await,
         C::Drop { name, users } => {
             let path = path(session, &name).await?;
             for id in user_ids(session, &users).await?.unwrap_or_default() {
                 session.delete(&format!("{path}/people/{id}")).await?;
             }
-            progress::print(session, &session.get(&format!("{path}/people")).await?)
+            progress::print(session, &progress::fetch(session, &path).await?)
         }
-        C::Survey(selection) => run_job(session, "survey", selection).await,
-        C::DryRun(selection) => run_job(session, "rehearsal", selection).await,
-        C::Run(selection) => run_job(session, "copy", selection).await,
+        C::Survey(selection) => run_job(session, MigrationJob::Survey, selection).await,
+        C::DryRun(selection) => run_job(session, MigrationJob::DryRun, selection).await,
+        C::Run(selection) => run_job(session, MigrationJob::Copy, selection).await,
         C::Start(which) => {
             run_action(session, which, "start", "Who is not switched is kept up to date.").await
         }
@@ -310,42 +285,24 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
             run_action(session, which, "stop", "Stopped. The next run goes on from there.").await
         }
         C::Finish(which) => {
-            let left =
-                progress::unswitched_users_warning(session, &path(session, &which.name).await?)
-                    .await?;
+            let path = path(session, &which.name).await?;
+            let left = progress::unswitched_users_warning(session, &path).await?;
             let message = format!("Finished. Its passwords are gone.{left}");
             run_action(session, which, "finish", &message).await
         }
         C::Status(which) => {
             let path = path(session, &which.name).await?;
-            progress::print(session, &session.get(&format!("{path}/people")).await?)
+            progress::print(session, &progress::fetch(session, &path).await?)
         }
         C::Report { name, user } => {
             let (path, user) = (path(session, &name).await?, session.id("users", &user).await?);
-            progress::report(session, &session.get(&format!("{path}/people/{user}/report")).await?)
+            progress::report(
+                session,
+                &session.get_as(&format!("{path}/people/{user}/report")).await?,
+            )
         }
-        C::Share { name, domain, server } => {
-            let (path, id) = (path(session, &name).await?, session.id("domains", &domain).await?);
-            session.put(&format!("domains/{id}/elsewhere"), &server.into_request_body()?).await?;
-            let mut settings = session.get(&path).await?["settings"].take();
-            settings["shares_domain"] = true.into();
-            let plan = session.put(&path, &json!({ "settings": settings })).await?;
-            session.print_success("Who is not switched gets mail at the old server.", &plan)
-        }
-        C::Switch { name, users, domain, all: _, back, no_wait } => {
-            let (path, users) = (path(session, &name).await?, user_ids(session, &users).await?);
-            let domain = domain_id(session, domain).await?;
-            let body = json!({ "users": users, "domain": domain, "back": back });
-            let all = session.post(&format!("{path}/switch"), &body).await?;
-            if back || no_wait {
-                return progress::print(session, &all);
-            }
-            let is_selected = |one: &Value| {
-                users.as_ref().is_none_or(|ids| ids.iter().any(|id| one["account"] == **id))
-                    && domain.as_ref().is_none_or(|id| one["domain"] == **id)
-            };
-            wait_for_runs(session, &path, is_selected, true).await
-        }
+        C::Share { name, domain, server } => share_domain(session, &name, &domain, server).await,
+        C::Switch(arguments) => cut_over(session, arguments).await,
         C::Remove(which) => {
             let path = path(session, &which.name).await?;
             let left = progress::unswitched_users_warning(session, &path).await?;
@@ -353,4 +310,94 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
             session.print_success(&format!("Removed. What has come stays.{left}"), &removed)
         }
     }
+}
+
+async fn add(session: &CliSession, name: &str, sources: &MigrationSources) -> Result<()> {
+    let SourcesWithPasswords { origins, passwords } = sources.read()?;
+    if origins.is_empty() {
+        bail!("say where from: --imap, --dav or --files");
+    }
+    let settings = MigrationSettings::new(name, origins);
+    let plan = session.post("migrations", &MigrationInput { settings, passwords }).await?;
+    let text = format!("Next, say who moves: posthouse migration people {name} --domain DOMAIN");
+    session.print_success(&text, &plan)
+}
+
+/// Changes the settings of a migration. They are edited as JSON, because the administrator names
+/// the fields and the node validates their values.
+async fn set(
+    session: &CliSession,
+    name: &str,
+    fields: &[String],
+    sources: &MigrationSources,
+) -> Result<()> {
+    let path = path(session, name).await?;
+    let mut settings = json!(session.get_as::<MigrationPlan>(&path).await?.settings);
+    set_fields(&mut settings, fields)?;
+    let SourcesWithPasswords { origins, passwords } = sources.read()?;
+    if !origins.is_empty() {
+        settings["origins"] = json!(origins);
+    }
+    let plan = session.put(&path, &json!({ "settings": settings, "passwords": passwords })).await?;
+    session.print_success("Changed.", &plan)
+}
+
+/// Lists the owners of the files in a file source.
+async fn list_owners(session: &CliSession, name: &str) -> Result<()> {
+    let path = path(session, name).await?;
+    let found = session.get_as::<FoundOwners>(&format!("{path}/found")).await?;
+    session.print_rows(&found.json, &found.items, None, DISCOVERED_COLUMNS)?;
+    for problem in &found.problems {
+        eprintln!("{}", sanitized(problem));
+    }
+    Ok(())
+}
+
+async fn add_users(session: &CliSession, arguments: AddUsersArguments) -> Result<()> {
+    let AddUsersArguments { name, users, domain, short_names, found, file } = arguments;
+    let path = path(session, &name).await?;
+    let mut people = file.as_deref().map(read_users_file).transpose()?.unwrap_or_default();
+    people.extend(users.iter().map(|user| {
+        let (user, login) = user.split_once('=').unwrap_or((user, ""));
+        MigrationUserInput { user: user.to_owned(), login: login.to_owned(), password: None }
+    }));
+    if found {
+        let owners = session.get_as::<FoundOwners>(&format!("{path}/found")).await?.body.items;
+        people.extend(owners.into_iter().filter_map(|FoundOwner { user, login, .. }| {
+            Some(MigrationUserInput { user: user?, login, password: None })
+        }));
+    }
+    let input =
+        MigrationUsersInput { people, domain: domain_id(session, domain).await?, short_names };
+    let all = session.post_as::<MigrationUserList>(&format!("{path}/people"), &input).await?;
+    progress::print(session, &all)
+}
+
+/// Enables split-domain routing to `server`.
+async fn share_domain(
+    session: &CliSession,
+    name: &str,
+    domain: &str,
+    server: SmtpServerArguments,
+) -> Result<()> {
+    let (path, id) = (path(session, name).await?, session.id("domains", domain).await?);
+    session.put(&format!("domains/{id}/elsewhere"), &server.into_input()?).await?;
+    let mut settings = session.get_as::<MigrationPlan>(&path).await?.body.settings;
+    settings.shares_domain = true;
+    let plan = session.put(&path, &MigrationInput { settings, passwords: Vec::new() }).await?;
+    session.print_success("Who is not switched gets mail at the old server.", &plan)
+}
+
+async fn cut_over(session: &CliSession, arguments: CutoverArguments) -> Result<()> {
+    let CutoverArguments { name, users, domain, all: _, back, no_wait } = arguments;
+    let (path, users) = (path(session, &name).await?, user_ids(session, &users).await?);
+    let input = MigrationCutoverInput { users, domain: domain_id(session, domain).await?, back };
+    let all = session.post_as::<MigrationUserList>(&format!("{path}/switch"), &input).await?;
+    if back || no_wait {
+        return progress::print(session, &all);
+    }
+    let is_selected = |user: &MigrationUserView| {
+        is_among(input.users.as_deref(), user) && input.domain.is_none_or(|id| user.domain == id)
+    };
+    wait_for_runs(session, &path, is_selected, true).await
 }

@@ -2,13 +2,25 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use posthouse_api_types::{
+    AllTimes, NetworkGroupInput, NetworkGroupView, NetworkGroups, TimesInput, TimesView,
+};
+use serde::Serialize;
 use serde_json::json;
 
-use super::{CliSession, output::Column};
+use super::{CliSession, output::TableColumn};
 
-const NETWORKS: &[Column] = &[("NAME", "name"), ("NETWORKS", "networks"), ("USED BY", "used_by")];
+const NETWORKS: &[TableColumn<NetworkGroupView>] = &[
+    ("NAME", |group| json!(group.name)),
+    ("NETWORKS", |group| json!(group.networks)),
+    ("USED BY", |group| json!(group.used_by)),
+];
 
-const TIMES: &[Column] = &[("NAME", "name"), ("TIMES", "times"), ("USED BY", "used_by")];
+const TIMES: &[TableColumn<TimesView>] = &[
+    ("NAME", |range| json!(range.name)),
+    ("TIMES", |range| json!(range.times)),
+    ("USED BY", |range| json!(range.used_by)),
+];
 
 #[derive(Debug, Subcommand)]
 pub enum NamedListCommand {
@@ -32,32 +44,40 @@ pub enum NamedListCommand {
     },
 }
 
-/// Runs a command on network groups or time ranges. `path` is `networks` or `times`, which is also
-/// the name of the field that holds the values.
-async fn run_named_list(
-    session: &CliSession,
-    command: NamedListCommand,
-    path: &str,
-    columns: &[Column],
-) -> Result<()> {
+pub(super) async fn network(session: &CliSession, command: NamedListCommand) -> Result<()> {
     match command {
-        NamedListCommand::List => session.print_list(&session.get(path).await?, columns),
+        NamedListCommand::List => {
+            let list = session.get_as::<NetworkGroups>("networks").await?;
+            session.print_rows(&list.json, &list.items, None, NETWORKS)
+        }
         NamedListCommand::Set { name, parts, description } => {
-            let body = json!({ path: parts.join(", "), "description": description });
-            let set = session.put(&format!("{path}/{name}"), &body).await?;
-            session.print_success(&format!("{name} is set."), &set)
+            let input = NetworkGroupInput { networks: parts.join(", "), description };
+            set(session, "networks", &name, &input).await
         }
-        NamedListCommand::Remove { name } => {
-            let gone = session.delete(&format!("{path}/{name}")).await?;
-            session.print_success(&format!("{name} is gone."), &gone)
-        }
+        NamedListCommand::Remove { name } => remove(session, "networks", &name).await,
     }
 }
 
-pub(super) async fn network(session: &CliSession, command: NamedListCommand) -> Result<()> {
-    run_named_list(session, command, "networks", NETWORKS).await
+pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Result<()> {
+    match command {
+        NamedListCommand::List => {
+            let list = session.get_as::<AllTimes>("times").await?;
+            session.print_rows(&list.json, &list.items, None, TIMES)
+        }
+        NamedListCommand::Set { name, parts, description } => {
+            let input = TimesInput { times: parts.join(", "), description };
+            set(session, "times", &name, &input).await
+        }
+        NamedListCommand::Remove { name } => remove(session, "times", &name).await,
+    }
 }
 
-pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Result<()> {
-    run_named_list(session, command, "times", TIMES).await
+async fn set(session: &CliSession, path: &str, name: &str, input: &impl Serialize) -> Result<()> {
+    let response = session.put(&format!("{path}/{name}"), input).await?;
+    session.print_success(&format!("{name} is set."), &response)
+}
+
+async fn remove(session: &CliSession, path: &str, name: &str) -> Result<()> {
+    let response = session.delete(&format!("{path}/{name}")).await?;
+    session.print_success(&format!("{name} is gone."), &response)
 }

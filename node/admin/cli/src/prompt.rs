@@ -7,17 +7,14 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use serde_json::json;
 use zeroize::Zeroizing;
 
+/// Asks a yes-or-no question. Returns an error if the session is not interactive.
 pub(super) fn confirm(question: &str, json: bool) -> Result<bool> {
     if json || !std::io::stdin().is_terminal() {
         bail!("nothing was changed: add --yes to do it without being asked");
     }
-    eprint!("{question} [y/N] ");
-    let mut line = String::new();
-    std::io::stdin().read_line(&mut line)?;
-    Ok(matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+    ask(question)
 }
 
 /// Asks the administrator whether to continue. Returns an error if the session is not interactive.
@@ -25,7 +22,11 @@ pub(super) fn prompt_to_continue(json: bool) -> Result<bool> {
     if json || !std::io::stdin().is_terminal() {
         bail!("nothing was changed: add --yes to do it without being asked, or --dry-run");
     }
-    eprint!("Go on? [y/N] ");
+    ask("Go on?")
+}
+
+fn ask(question: &str) -> Result<bool> {
+    eprint!("{question} [y/N] ");
     let mut line = String::new();
     std::io::stdin().read_line(&mut line)?;
     Ok(matches!(line.trim().to_ascii_lowercase().as_str(), "y" | "yes"))

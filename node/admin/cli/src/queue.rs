@@ -2,17 +2,20 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use posthouse_api_types::QueueEntry;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::Column, time::format_timestamp};
+use super::{CliSession, output::TableColumn, time::format_utc};
 
-const QUEUE: &[Column] = &[
-    ("ID", "id"),
-    ("SENDER", "sender"),
-    ("RECIPIENTS", "to"),
-    ("SIZE", "size"),
-    ("DUE", "due_at"),
-    ("LAST ERROR", "last_error"),
+const QUEUE: &[TableColumn<QueueEntry>] = &[
+    ("ID", |entry| json!(entry.id)),
+    ("SENDER", |entry| json!(entry.sender)),
+    ("RECIPIENTS", |entry| {
+        json!(entry.recipients.iter().map(|to| &to.address).collect::<Vec<_>>())
+    }),
+    ("SIZE", |entry| json!(entry.size)),
+    ("DUE", |entry| json!(format_utc(entry.due))),
+    ("LAST ERROR", |entry| json!(last_error(entry))),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -34,15 +37,8 @@ pub enum QueueCommand {
 pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result<()> {
     match command {
         QueueCommand::List => {
-            let mut list = session.get("queue?limit=1000").await?;
-            if !session.json {
-                let entries = match list.get_mut("items") {
-                    Some(items) => items.as_array_mut(),
-                    None => list.as_array_mut(),
-                };
-                entries.into_iter().flatten().for_each(format_queue_row);
-            }
-            session.print_list(&list, QUEUE)
+            let queue = session.get_as::<Vec<QueueEntry>>("queue?limit=1000").await?;
+            session.print_rows(&queue.json, &queue.body, None, QUEUE)
         }
         QueueCommand::Retry { id } => {
             let path = id.map_or("queue/retry".to_owned(), |id| format!("queue/{id}/retry"));
@@ -56,16 +52,7 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
     }
 }
 
-/// Flattens a queue entry with several recipients into one table row.
-fn format_queue_row(entry: &mut Value) {
-    let recipients = entry["recipients"].as_array().cloned().unwrap_or_default();
-    let to: Vec<_> =
-        recipients.iter().filter_map(|recipient| recipient["address"].as_str()).collect();
-    let error =
-        recipients.iter().filter_map(|recipient| recipient["last_error"].as_str()).next_back();
-    let (to, error) = (json!(to.join(", ")), json!(error.unwrap_or("")));
-    let due = json!(format_timestamp(&entry["due"]));
-    entry["to"] = to;
-    entry["last_error"] = error;
-    entry["due_at"] = due;
+/// Returns the error of the last recipient that has one.
+fn last_error(entry: &QueueEntry) -> Option<&str> {
+    entry.recipients.iter().rev().find_map(|recipient| recipient.last_error.as_deref())
 }

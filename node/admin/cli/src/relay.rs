@@ -4,9 +4,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand, ValueEnum};
-use serde_json::{Value, json};
+use posthouse_api_types::{
+    DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView,
+};
 
-use super::CliSession;
+use super::{CliSession, client::ApiResponse};
 
 /// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -21,7 +23,7 @@ pub(super) enum TlsMode {
 
 /// The DKIM signatures that are added to mail sent through a relay host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum DkimSignatures {
+pub enum DkimMode {
     /// Add the RSA and Ed25519 signatures, as in direct delivery.
     Both,
     /// Add one RSA signature that does not cover Date and Message-ID, as Amazon SES requires.
@@ -51,7 +53,7 @@ pub struct SmtpServerArguments {
 
 impl SmtpServerArguments {
     /// Returns the server in the API's format. Prompts for the password.
-    pub(super) fn into_request_body(self) -> Result<Value> {
+    pub(super) fn into_input(self) -> Result<RelayInput> {
         let Self { host, tls, user, password_stdin, ca_file } = self;
         let (name, port) = host_and_port(&host)?;
         let password = match &user {
@@ -64,11 +66,13 @@ impl SmtpServerArguments {
             }
             None => String::new(),
         };
-        let tls = tls.to_possible_value().map(|value| value.get_name().to_owned());
-        Ok(json!({
-            "host": name, "port": port, "tls": tls, "user": user.unwrap_or_default(),
-            "password": password, "ca": ca,
-        }))
+        let tls = match tls {
+            TlsMode::Starttls => RelayTlsMode::StartTls,
+            TlsMode::Tls => RelayTlsMode::Tls,
+            TlsMode::None => RelayTlsMode::None,
+        };
+        let user = user.unwrap_or_default();
+        Ok(RelayInput { host: name, port, tls, ca, user, password, dkim: None })
     }
 }
 
@@ -93,7 +97,7 @@ pub enum RelayCommand {
         server: SmtpServerArguments,
         /// The DKIM signatures to add. Without this option the stored value is kept; a new relay host starts with rsa.
         #[arg(long, value_enum)]
-        dkim: Option<DkimSignatures>,
+        dkim: Option<DkimMode>,
         #[command(flatten)]
         whose: RelayScope,
     },
@@ -115,41 +119,47 @@ pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result
             session.print_object(&session.get(&path(session, &whose).await?).await?)
         }
         RelayCommand::Set { server, dkim, whose } => {
-            let mut body = server.into_request_body()?;
-            if let Some(dkim) = dkim.and_then(|dkim| dkim.to_possible_value()) {
-                body["dkim"] = json!(dkim.get_name());
-            }
-            let name = body["host"].as_str().unwrap_or_default().to_owned();
-            let relay = session.put(&path(session, &whose).await?, &body).await?;
-            let port = relay.get("port").and_then(Value::as_u64).unwrap_or_default();
-            session.print_success(&format!("Mail for outside goes by {name}:{port}."), &relay)
+            let dkim = dkim.map(|dkim| match dkim {
+                DkimMode::Both => DkimSignatures::Both,
+                DkimMode::Rsa => DkimSignatures::Rsa,
+                DkimMode::None => DkimSignatures::None,
+            });
+            let input = RelayInput { dkim, ..server.into_input()? };
+            let relay = session.put_as::<RelayView>(&path(session, &whose).await?, &input).await?;
+            let text = format!("Mail for outside goes by {}:{}.", input.host, relay.port);
+            session.print_success(&text, &relay.json)
         }
         RelayCommand::Test { recipient, whose } => {
             let domain = match &whose.domain {
-                Some(domain) => Some(session.id("domains", domain).await?),
+                Some(domain) => Some(session.id("domains", domain).await?.parse()?),
                 None => None,
             };
-            let body = json!({ "domain": domain, "recipient": recipient });
-            let result = session.post("relay/test", &body).await?;
-            print_transcript(session, &result, &format!("It takes mail for {recipient}."))
+            let success = format!("It takes mail for {recipient}.");
+            let result =
+                session.post_as("relay/test", &RelayTestInput { domain, recipient }).await?;
+            print_transcript(session, &result, &success)
         }
         RelayCommand::Remove(whose) => {
-            let relay = session.put(&path(session, &whose).await?, &json!({ "host": "" })).await?;
+            let relay = session.put(&path(session, &whose).await?, &RelayInput::default()).await?;
             session.print_success("Mail for outside goes to the mail hosts of its domains.", &relay)
         }
     }
 }
 
 /// Prints the SMTP transcript of a connection test, followed by its result.
-pub(super) fn print_transcript(session: &CliSession, result: &Value, good: &str) -> Result<()> {
+pub(super) fn print_transcript(
+    session: &CliSession,
+    result: &ApiResponse<RelayTest>,
+    success: &str,
+) -> Result<()> {
     if session.json {
-        return session.print_object(result);
+        return session.print_object(&result.json);
     }
-    for line in result.get("talk").and_then(Value::as_array).into_iter().flatten() {
-        say!("{}", line.as_str().unwrap_or_default());
+    for line in &result.talk {
+        say!("{line}");
     }
-    match result.get("problem").and_then(Value::as_str).unwrap_or_default() {
-        "" => say!("{good}"),
+    match result.problem.as_str() {
+        "" => say!("{success}"),
         problem => anyhow::bail!("it does not do it: {problem}"),
     }
     Ok(())

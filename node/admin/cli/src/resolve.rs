@@ -2,7 +2,6 @@
 
 use anyhow::Result;
 use posthouse_net::percent;
-use serde_json::json;
 
 use super::CliSession;
 

@@ -2,16 +2,17 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::Column};
+use super::{CliSession, output::TableColumn};
 
-const SETTINGS: &[Column] = &[
-    ("SETTING", "name"),
-    ("VALUE", "value"),
-    ("DEFAULT", "default"),
-    ("DESCRIPTION", "description"),
+const SETTINGS: &[TableColumn<SettingView>] = &[
+    ("SETTING", |setting| json!(setting.name)),
+    ("VALUE", |setting| json!(setting.value)),
+    ("DEFAULT", |setting| json!(setting.default)),
+    ("DESCRIPTION", |setting| json!(setting.description)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -33,19 +34,20 @@ pub enum SettingCommand {
 }
 
 pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Result<()> {
+    let path = |name: &str| format!("settings/{}", percent::encode(name));
     match command {
-        SettingCommand::List => session.print_list(&session.get("settings").await?, SETTINGS),
+        SettingCommand::List => {
+            let settings = session.get_as::<Vec<SettingView>>("settings").await?;
+            session.print_rows(&settings.json, &settings.body, None, SETTINGS)
+        }
         SettingCommand::Set { name, value } => {
             let value = serde_json::from_str(&value).unwrap_or_else(|_| json!(value));
-            session
-                .put(&format!("settings/{}", percent::encode(&name)), &json!({ "value": value }))
-                .await?;
-            session.print_success(&format!("{name} is {value}."), &Value::Null)
+            let input = SettingInput { value };
+            session.put(&path(&name), &input).await?;
+            session.print_success(&format!("{name} is {}.", input.value), &Value::Null)
         }
         SettingCommand::Reset { name } => {
-            session
-                .put(&format!("settings/{}", percent::encode(&name)), &json!({ "value": null }))
-                .await?;
+            session.put(&path(&name), &SettingInput { value: Value::Null }).await?;
             session.print_success(&format!("{name} has its default again."), &Value::Null)
         }
     }

@@ -4,25 +4,27 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use posthouse_api_types::{ChooseInput, EntryInput, MappingView, ModeName, SourceView};
 use posthouse_datadir::client::ApiError;
 use serde_json::{Value, json};
+use uuid::Uuid;
 
 use super::{
     CliSession,
     accounts::{set_fields, verify_fields_changed},
     input_file::{read_json_file, read_toml_file},
-    output::Column,
+    output::TableColumn,
     prompt::PasswordArguments,
 };
 
-const SOURCES: &[Column] = &[
-    ("NAME", "name"),
-    ("DIRECTORY", "directory_domain"),
-    ("ENABLED", "enabled"),
-    ("READ", "read"),
-    ("FOLLOWS", "follows"),
-    ("ACCOUNTS", "accounts"),
-    ("PROBLEM", "problem"),
+const SOURCES: &[TableColumn<SourceView>] = &[
+    ("NAME", |source| json!(source.name)),
+    ("DIRECTORY", |source| json!(source.directory_domain)),
+    ("ENABLED", |source| json!(source.enabled)),
+    ("READ", |source| json!(source.read)),
+    ("FOLLOWS", |source| json!(source.follows)),
+    ("ACCOUNTS", |source| json!(source.accounts)),
+    ("PROBLEM", |source| json!(source.problem)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -124,7 +126,10 @@ pub struct SourceSetArguments {
 
 pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Result<()> {
     match command {
-        SourceCommand::List => session.print_list(&session.get("sources").await?, SOURCES),
+        SourceCommand::List => {
+            let sources = session.get_as::<Vec<SourceView>>("sources").await?;
+            session.print_rows(&sources.json, &sources.body, None, SOURCES)
+        }
         SourceCommand::Add { file, dry_run } => {
             let body = read_toml_file(&file)?;
             if dry_run {
@@ -145,34 +150,22 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
         }
         SourceCommand::Preview { name, entry, mapping } => {
             let id = source_id(session, &name).await?;
-            let mapping = mapping.as_deref().map(read_json_file).transpose()?;
-            let body = json!({ "entry": entry, "mapping": mapping });
+            let mut body = json!(EntryInput { entry, mapping: None });
+            // The file is sent as it is, so that the node validates it.
+            body["mapping"] = json!(mapping.as_deref().map(read_json_file).transpose()?);
             let found = session.post(&format!("sources/{id}/entry"), &body).await?;
             session.print_object(&found)
         }
-        SourceCommand::Mapping { name, set } => {
-            let id = source_id(session, &name).await?;
-            let path = format!("sources/{id}/mapping");
-            match set {
-                None => session.print_object(&session.get(&path).await?),
-                Some(file) => {
-                    let created = session.put(&path, &read_json_file(&file)?).await?;
-                    session.print_success(
-                        "The mapping was changed; the source is being read.",
-                        &created,
-                    )
-                }
-            }
-        }
+        SourceCommand::Mapping { name, set } => mapping(session, &name, set).await,
         SourceCommand::Choose { name, entries, remove } => {
-            let id = source_id(session, &name).await?;
-            let body = json!({ "entries": entries, "remove": remove });
-            let created = session.post(&format!("sources/{id}/chosen"), &body).await?;
-            let text = match created["mapping"]["mode"] == "chosen" {
-                true => "Done; only the chosen are mapped.",
-                false => "Done; all are mapped.",
+            let path = format!("sources/{}/chosen", source_id(session, &name).await?);
+            let view =
+                session.post_as::<MappingView>(&path, &ChooseInput { entries, remove }).await?;
+            let text = match view.mapping.mode {
+                ModeName::Chosen => "Done; only the chosen are mapped.",
+                ModeName::All => "Done; all are mapped.",
             };
-            session.print_success(text, &created)
+            session.print_success(text, &view.json)
         }
         SourceCommand::Remove { name } => {
             let id = source_id(session, &name).await?;
@@ -185,6 +178,14 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
     }
 }
 
+/// Prints the mapping of a source, or replaces it with the contents of `file`.
+async fn mapping(session: &CliSession, name: &str, file: Option<PathBuf>) -> Result<()> {
+    let path = format!("sources/{}/mapping", source_id(session, name).await?);
+    let Some(file) = file else { return session.print_object(&session.get(&path).await?) };
+    let changed = session.put(&path, &read_json_file(&file)?).await?;
+    session.print_success("The mapping was changed; the source is being read.", &changed)
+}
+
 /// Changes a source. The password is never accepted as an argument, because arguments are visible
 /// to all users of the machine.
 async fn set_source(session: &CliSession, change: &SourceSetArguments) -> Result<()> {
@@ -193,12 +194,11 @@ async fn set_source(session: &CliSession, change: &SourceSetArguments) -> Result
         bail!("others would see the password here: leave it out and add --password-file FILE");
     }
     let path = format!("sources/{}", source_id(session, name).await?);
-    let before = session.get(&path).await?;
-    let user = before["bind_name"].as_str().unwrap_or_default().to_owned();
-    let mut wanted = before.clone();
+    let before = session.get_as::<SourceView>(&path).await?;
+    let mut wanted = before.json.clone();
     set_fields(&mut wanted, fields)?;
     let with_password = |wanted: &Value| -> Result<Value> {
-        let user = wanted["bind_name"].as_str().unwrap_or(&user);
+        let user = wanted["bind_name"].as_str().unwrap_or(&before.bind_name);
         let mut wanted = wanted.clone();
         wanted["bind_password"] = json!(password.read(user)?.as_str());
         Ok(wanted)
@@ -213,7 +213,7 @@ async fn set_source(session: &CliSession, change: &SourceSetArguments) -> Result
             response => response?,
         }
     };
-    verify_fields_changed("sources", name, fields, (&before, &wanted, &after))?;
+    verify_fields_changed("sources", name, fields, (&before.json, &wanted, &after))?;
     session.print_success(&format!("{name} was changed."), &Value::Null)
 }
 
@@ -221,13 +221,8 @@ fn is_rejected_field(error: &anyhow::Error, field: &str) -> bool {
     error.downcast_ref::<ApiError>().is_some_and(|refused| refused.field == field)
 }
 
-pub(super) async fn source_id(session: &CliSession, name: &str) -> Result<String> {
-    let sources = session.get("sources").await?;
-    let found = sources
-        .as_array()
-        .into_iter()
-        .flatten()
-        .find(|source| source["name"].as_str() == Some(name));
-    let id = found.and_then(|source| source["id"].as_str());
-    id.map(str::to_owned).with_context(|| format!("there is no source {name}"))
+pub(super) async fn source_id(session: &CliSession, name: &str) -> Result<Uuid> {
+    let sources = session.get_as::<Vec<SourceView>>("sources").await?;
+    let found = sources.iter().find(|source| source.name == name);
+    found.map(|source| source.id).with_context(|| format!("there is no source {name}"))
 }

@@ -1,18 +1,17 @@
 //! `posthouse status`: the status of the node.
 
 use anyhow::Result;
+use posthouse_api_types::Status;
 use serde_json::json;
 
-use super::{CliSession, time::format_timestamp};
+use super::{CliSession, cluster_status::format_size, time::format_utc};
 
 pub(super) async fn status(session: &CliSession) -> Result<()> {
-    let mut status = session.get("status").await?;
+    let mut status = session.get_as::<Status>("status").await?;
     if !session.json {
-        for key in ["now", "started"] {
-            status[key] = json!(format_timestamp(&status[key]));
-        }
-        let free = status["disk_free"].as_u64().map(super::cluster_status::format_size);
-        status["disk_free"] = json!(free);
+        status.json["now"] = json!(format_utc(status.now));
+        status.json["started"] = json!(format_utc(status.started));
+        status.json["disk_free"] = json!(status.disk_free.map(format_size));
     }
-    session.print_object(&status)
+    session.print_object(&status.json)
 }

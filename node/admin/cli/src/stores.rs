@@ -2,24 +2,27 @@
 
 use anyhow::Result;
 use clap::Subcommand;
-use posthouse_api_types::ClusterOrder;
-use serde_json::{Value, json};
+use posthouse_api_types::{ClusterOrder, MoveView};
+use serde_json::json;
 
 use super::{
-    CliSession, cluster_operation::ConfirmOptions, cluster_status, output::Column,
-    time::format_timestamp,
+    CliSession,
+    cluster_operation::ConfirmOptions,
+    cluster_status::{self, format_size},
+    output::TableColumn,
+    time::format_utc,
 };
 
-const MOVES: &[Column] = &[
-    ("ID", "id"),
-    ("MAILBOX", "name"),
-    ("FROM", "from"),
-    ("TO", "to"),
-    ("STATE", "state"),
-    ("MESSAGES", "messages_shown"),
-    ("SIZE", "bytes_shown"),
-    ("ASKED FOR", "created"),
-    ("PROBLEM", "problem"),
+const MOVES: &[TableColumn<MoveView>] = &[
+    ("ID", |row| json!(row.id)),
+    ("MAILBOX", |row| json!(row.name)),
+    ("FROM", |row| json!(row.from)),
+    ("TO", |row| json!(row.to)),
+    ("STATE", |row| json!(row.state)),
+    ("MESSAGES", |row| json!(format!("{} of {}", row.messages_done, row.messages))),
+    ("SIZE", |row| json!(format!("{} of {}", format_size(row.bytes_done), format_size(row.bytes)))),
+    ("ASKED FOR", |row| json!(format_utc(row.created))),
+    ("PROBLEM", |row| json!(row.problem)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -133,32 +136,17 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
 }
 
 async fn list(session: &CliSession) -> Result<()> {
+    let status = session.cluster_status().await?;
     if session.json {
-        let status = session.get("cluster").await?;
-        return session.print_object(&status["stores"]);
+        return session.print_object(&json!(status.stores));
     }
-    for line in cluster_status::stores(&session.cluster_status().await?) {
+    for line in cluster_status::stores(&status) {
         say!("{line}");
     }
     Ok(())
 }
 
 async fn moves(session: &CliSession) -> Result<()> {
-    let mut list = session.get("cluster/moves").await?;
-    if !session.json {
-        list.as_array_mut().into_iter().flatten().for_each(format_move_row);
-    }
-    session.print_list(&list, MOVES)
-}
-
-/// Formats the progress and the creation time of a move for display.
-fn format_move_row(row: &mut Value) {
-    let number = |key: &str| row[key].as_u64().unwrap_or(0);
-    let messages = format!("{} of {}", number("messages_done"), number("messages"));
-    let size = |key| cluster_status::format_size(number(key));
-    let bytes = format!("{} of {}", size("bytes_done"), size("bytes"));
-    let created = format_timestamp(&row["created"]);
-    row["messages_shown"] = json!(messages);
-    row["bytes_shown"] = json!(bytes);
-    row["created"] = json!(created);
+    let moves = session.get_as::<Vec<MoveView>>("cluster/moves").await?;
+    session.print_rows(&moves.json, &moves.body, None, MOVES)
 }

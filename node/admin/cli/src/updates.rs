@@ -5,8 +5,10 @@ use std::{fs::File, io::Read, time::Duration};
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use hyper::Method;
-use posthouse_api_types::{MAX_BODY, OfferedUpdate, UpdateRound, UpdateStatus};
-use serde_json::{Value, json};
+use posthouse_api_types::{
+    FetchInput, MAX_BODY, OfferedUpdate, RoundInput, UpdateRound, UpdateStatus,
+};
+use serde_json::Value;
 
 use super::CliSession;
 
@@ -49,13 +51,13 @@ pub async fn updates(session: &CliSession, command: ClusterUpdateCommand) -> Res
                 true => fetch(session, &source).await?,
                 false => upload(session, &source).await?,
             }
-            let response = session.post("updates/round", &json!({ "nodes": node_ids })).await?;
-            let round: UpdateRound = serde_json::from_value(response.clone())?;
+            let input = RoundInput { nodes: node_ids };
+            let round = session.post_as::<UpdateRound>("updates/round", &input).await?;
             let text = format!(
                 "{} goes to the nodes {:?}, one after the other: see `posthouse update cluster status`.",
                 round.version, round.waiting
             );
-            session.print_success(&text, &response)
+            session.print_success(&text, &round.json)
         }
         ClusterUpdateCommand::Stop => {
             session.delete("updates/round").await?;
@@ -85,10 +87,10 @@ async fn upload(session: &CliSession, path: &str) -> Result<()> {
 
 /// Makes the node download the update, and waits for the download to complete.
 async fn fetch(session: &CliSession, url: &str) -> Result<()> {
-    session.post("updates/fetch", &json!({ "url": url })).await?;
+    session.post("updates/fetch", &FetchInput { url: url.to_owned() }).await?;
     loop {
         tokio::time::sleep(DOWNLOAD_POLL_INTERVAL).await;
-        let status: UpdateStatus = serde_json::from_value(session.get("updates").await?)?;
+        let status = session.get_as::<UpdateStatus>("updates").await?.body;
         match status.offered {
             Some(OfferedUpdate { problem, .. }) if !problem.is_empty() => bail!("{problem}"),
             Some(offered) if !offered.version.is_empty() => return Ok(()),
@@ -98,11 +100,10 @@ async fn fetch(session: &CliSession, url: &str) -> Result<()> {
 }
 
 async fn status(session: &CliSession) -> Result<()> {
-    let response = session.get("updates").await?;
+    let status = session.get_as::<UpdateStatus>("updates").await?;
     if session.json {
-        return session.print_object(&response);
+        return session.print_object(&status.json);
     }
-    let status: UpdateStatus = serde_json::from_value(response)?;
     for node in &status.nodes {
         let trial = if node.on_trial { ", on trial" } else { "" };
         say!("{:3} {:32} {}{trial}", node.node, node.host, node.running);

@@ -9,18 +9,23 @@ use std::{
 
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
+use posthouse_api_types::ArchiveSearchResults;
+use posthouse_archive::ArchivedMessage;
 use posthouse_net::percent;
 use serde_json::json;
 
-use super::{CliSession, Column, DIRECTIONS, DateRange, format_for_display, verify};
+use super::{DIRECTIONS, DateRange, verify};
+use crate::{CliSession, format_utc, output::TableColumn};
 
-const RESULT_COLUMNS: &[Column] = &[
-    ("ID", "id"),
-    ("ACCEPTED", "at"),
-    ("WAY", "directions"),
-    ("SENDER", "sender"),
-    ("RECIPIENTS", "to"),
-    ("SUBJECT", "subject"),
+const RESULT_COLUMNS: &[TableColumn<ArchivedMessage>] = &[
+    ("ID", |message| json!(message.id)),
+    ("ACCEPTED", |message| json!(format_utc(message.at))),
+    ("WAY", |message| json!(message.directions)),
+    ("SENDER", |message| json!(message.sender)),
+    ("RECIPIENTS", |message| {
+        json!(message.recipients.iter().map(|to| &to.address).collect::<Vec<_>>())
+    }),
+    ("SUBJECT", |message| json!(message.subject)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -111,21 +116,16 @@ pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<
                 from.map(|from| format!("&from={}", percent::encode(&from))).unwrap_or_default();
             let path =
                 format!("archive/messages?{}&limit={limit}{from}", question.into_query_string());
-            let found = session.get(&path).await?;
+            let found = session.get_as::<ArchiveSearchResults>(&path).await?;
             if session.json {
-                return session.print_object(&found);
+                return session.print_object(&found.json);
             }
-            let mut items = format_for_display(session, found["items"].clone(), &["at"], &[]);
-            for item in items.as_array_mut().into_iter().flatten() {
-                let to = item["recipients"].as_array().into_iter().flatten();
-                item["to"] = to.map(|one| one["address"].clone()).collect();
-            }
-            session.print_list(&items, RESULT_COLUMNS)?;
-            if let Some(next) = found["next"].as_str() {
+            session.print_rows(&found.json, &found.items, None, RESULT_COLUMNS)?;
+            if let Some(next) = &found.next {
                 say!("There is more: --from {next}");
             }
-            if found["damaged"] != 0 {
-                say!("{} records cannot be read: run posthouse archive verify", found["damaged"]);
+            if found.damaged != 0 {
+                say!("{} records cannot be read: run posthouse archive verify", found.damaged);
             }
             Ok(())
         }

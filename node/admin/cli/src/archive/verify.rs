@@ -3,13 +3,17 @@
 use std::{fs, io::BufReader, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use posthouse_archive::{EXPORT_AUDIT_PREFIX, ExportVerification, verify_export};
+use posthouse_api_types::{ArchiveVolume, AuditLine};
+use posthouse_archive::{
+    EXPORT_AUDIT_PREFIX, ExportVerification, Seal, VerificationReport, verify_export,
+};
 use posthouse_datadir::client::AdminClient;
 use posthouse_net::percent;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::CliSession;
-use crate::output::sanitize_char;
+use crate::sanitize::sanitized;
 
 pub(super) async fn read(file: &Path) -> Result<ExportVerification> {
     let opened =
@@ -32,7 +36,7 @@ pub(super) fn print_result(
         say!("{all:#}");
     } else {
         for problem in &checked.problems {
-            say!("{}", problem.chars().map(sanitize_char).collect::<String>());
+            say!("{}", sanitized(problem));
         }
         say!("{} messages fit their hashes and envelopes.", checked.messages);
         say!("Fingerprint: {}", checked.fingerprint);
@@ -54,65 +58,88 @@ pub(super) async fn export(data: &Path, file: &Path, json: bool) -> Result<()> {
     let checked = read(file).await?;
     let Ok(client) = AdminClient::new(data) else { return print_result(&checked, None, json) };
     let line = format!("{EXPORT_AUDIT_PREFIX}{}", checked.fingerprint);
-    let lines =
-        CliSession { client, json }.get(&format!("audit?search={}", percent::encode(&line))).await;
+    let path = format!("audit?search={}", percent::encode(&line));
+    let lines = CliSession { client, json }.get_as::<Vec<AuditLine>>(&path).await;
     // A search for this text is itself logged, so only an entry that starts with the text counts.
-    let is_match = |one: &Value| one["text"].as_str().is_some_and(|text| text.starts_with(&line));
-    print_result(
-        &checked,
-        lines.ok().map(|all| all.as_array().into_iter().flatten().any(is_match)),
-        json,
-    )
+    let logged = lines.ok().map(|lines| lines.iter().any(|entry| entry.text.starts_with(&line)));
+    print_result(&checked, logged, json)
+}
+
+/// The fields of an [`ArchiveVolume`] that verification needs. A saved list of volumes may come
+/// from an earlier release, so it is not parsed as the API type.
+#[derive(Deserialize)]
+struct VolumeSeal {
+    id: String,
+    #[serde(default)]
+    month: String,
+    seal: Option<Seal>,
+}
+
+/// The result of verifying a whole volume.
+#[derive(Default, Serialize)]
+struct VolumeResult {
+    id: String,
+    messages: u64,
+    erased: u64,
+    problems: Vec<String>,
 }
 
 pub(super) async fn volumes(session: &CliSession, against: Option<&Path>) -> Result<()> {
-    let read = |file: &Path| {
-        let saved = fs::read(file).map_err(anyhow::Error::from);
-        let saved = saved.and_then(|bytes| Ok(serde_json::from_slice::<Vec<Value>>(&bytes)?));
-        saved.with_context(|| {
-            format!("{} is not what posthouse archive volumes --json prints", file.display())
-        })
-    };
-    let saved = against.map(read).transpose()?.unwrap_or_default();
-    let mut all: Vec<Value> = serde_json::from_value(session.get("archive/volumes").await?)?;
-    let missing = |one: &&Value| {
-        !one["seal"].is_null() && all.iter().all(|current| current["id"] != one["id"])
-    };
-    let missing: Vec<_> = saved.iter().filter(missing).cloned().collect();
-    all.extend(missing);
-    let (mut results, mut wrong) = (Vec::new(), 0);
-    for volume in &all {
-        let id = volume["id"].as_str().context("a volume has no id")?;
-        let seal = saved.iter().find(|one| one["id"] == id).map(|one| &one["seal"]);
-        let seal = seal.and_then(|seal| {
-            Some(format!("&seal={}:{}", seal["number"], percent::encode(seal["hash"].as_str()?)))
-        });
-        let (mut next, mut messages, mut erased, mut problems) = (Some(0), 0, 0, Vec::new());
-        while let Some(after) = next {
-            let seal = seal.as_deref().unwrap_or_default();
-            let part = session
-                .get(&format!("archive/volumes/{}/check?after={after}{seal}", percent::encode(id)))
-                .await?;
-            messages += part["messages"].as_u64().unwrap_or(0);
-            erased += part["erased"].as_u64().unwrap_or(0);
-            problems.extend(serde_json::from_value::<Vec<String>>(part["problems"].clone())?);
-            next = part["next"].as_u64();
-        }
-        wrong += usize::from(!problems.is_empty());
+    let saved = against.map(read_saved_volumes).transpose()?.unwrap_or_default();
+    let current = session.get_as::<Vec<ArchiveVolume>>("archive/volumes").await?.body;
+    let current: Vec<_> = current
+        .into_iter()
+        .map(|ArchiveVolume { id, month, seal, .. }| VolumeSeal { id, month, seal })
+        .collect();
+    let missing = saved
+        .iter()
+        .filter(|old| old.seal.is_some() && current.iter().all(|volume| volume.id != old.id));
+    let mut results = Vec::new();
+    for VolumeSeal { id, month, .. } in current.iter().chain(missing) {
+        let seal = saved.iter().find(|old| old.id == *id).and_then(|old| old.seal.as_ref());
+        let result = verify_volume(session, id, seal).await?;
         if !session.json {
-            let month = volume["month"].as_str().unwrap_or_default();
+            let VolumeResult { messages, erased, problems, .. } = &result;
             say!("{month} {id}: {messages} messages read, {erased} erased by retention");
-            for problem in &problems {
+            for problem in problems {
                 say!("  {problem}");
             }
         }
-        results.push(
-            json!({ "id": id, "messages": messages, "erased": erased, "problems": problems }),
-        );
+        results.push(result);
     }
+    let wrong = results.iter().filter(|result| !result.problems.is_empty()).count();
     if session.json || wrong == 0 {
         session.print_success("The archive is unchanged.", &json!(results))?;
     }
     ensure!(wrong == 0, "{wrong} volumes are not what they were: keep the backups that you have");
     Ok(())
+}
+
+fn read_saved_volumes(file: &Path) -> Result<Vec<VolumeSeal>> {
+    let saved = fs::read(file).map_err(anyhow::Error::from);
+    let saved = saved.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    saved.with_context(|| {
+        format!("{} is not what posthouse archive volumes --json prints", file.display())
+    })
+}
+
+/// Verifies a volume part by part. `seal` is an earlier seal that must still be valid.
+async fn verify_volume(
+    session: &CliSession,
+    id: &str,
+    seal: Option<&Seal>,
+) -> Result<VolumeResult> {
+    let seal = seal.map(|seal| format!("&seal={}:{}", seal.number, percent::encode(&seal.hash)));
+    let seal = seal.unwrap_or_default();
+    let mut result = VolumeResult { id: id.to_owned(), ..VolumeResult::default() };
+    let mut next = Some(0);
+    while let Some(after) = next {
+        let path = format!("archive/volumes/{}/check?after={after}{seal}", percent::encode(id));
+        let part = session.get_as::<VerificationReport>(&path).await?.body;
+        result.messages += u64::from(part.messages);
+        result.erased += part.erased;
+        result.problems.extend(part.problems);
+        next = part.next;
+    }
+    Ok(result)
 }

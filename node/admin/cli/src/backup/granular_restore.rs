@@ -3,31 +3,46 @@
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_net::percent;
-use serde_json::{Value, json};
-
-use super::restore_jobs::{
-    self, RestoreJobCommand, array_items, format_timestamps, print_report, print_result,
-    sanitized_text, start, wait_until_idle,
+use posthouse_api_types::SavedFolders;
+use posthouse_backup::restore::{
+    RestoreRequest, RestoreState, RestoreView,
+    browse::{SavedFolderView, SavedItemHit, SavedItemPage, SavedMailboxPage, SavedMailboxView},
 };
-use crate::{CliSession, output::Column, prompt::confirm};
+use posthouse_net::percent;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use uuid::Uuid;
 
-const MAILBOXES: &[Column] = &[
-    ("MAILBOX", "address"),
-    ("NAME", "name"),
-    ("ITEMS", "messages"),
-    ("BYTES", "bytes"),
-    ("REMOVED", "removed"),
+use super::{
+    plans,
+    restore_jobs::{self, RestoreJobCommand, print_report, print_result, start, wait_until_idle},
+};
+use crate::{
+    CliSession, client::ApiResponse, format_utc, output::TableColumn, prompt::confirm,
+    sanitize::sanitized,
+};
+
+const MAILBOXES: &[TableColumn<SavedMailboxView>] = &[
+    ("MAILBOX", |mailbox| json!(mailbox.address)),
+    ("NAME", |mailbox| json!(mailbox.name)),
+    ("ITEMS", |mailbox| json!(mailbox.messages)),
+    ("BYTES", |mailbox| json!(mailbox.bytes)),
+    ("REMOVED", |mailbox| json!(mailbox.removed)),
 ];
-const FOLDERS: &[Column] =
-    &[("FOLDER", "name"), ("KIND", "kind"), ("ITEMS", "items"), ("BYTES", "bytes")];
-const ITEMS: &[Column] = &[
-    ("FOLDER", "folder"),
-    ("ITEM", "item.number"),
-    ("CAME", "item.received"),
-    ("FROM", "item.from"),
-    ("SUBJECT", "item.subject"),
+const FOLDERS: &[TableColumn<SavedFolderView>] = &[
+    ("FOLDER", |folder| json!(folder.name)),
+    ("KIND", |folder| json!(folder.kind)),
+    ("ITEMS", |folder| json!(folder.items)),
+    ("BYTES", |folder| json!(folder.bytes)),
 ];
+const ITEMS: &[TableColumn<SavedItemHit>] = &[
+    ("FOLDER", |hit| json!(hit.folder)),
+    ("ITEM", |hit| json!(hit.item.number)),
+    ("CAME", |hit| json!(format_utc(hit.item.received.0))),
+    ("FROM", |hit| json!(hit.item.from)),
+    ("SUBJECT", |hit| json!(hit.item.subject)),
+];
+
 /// Commands for parts of a restore point.
 #[derive(Debug, Subcommand)]
 pub enum GranularRestoreCommand {
@@ -111,68 +126,54 @@ pub struct RestoreArguments {
     from: RestorePointSelector,
 }
 
-/// Returns the only item that matches. Fails with the message `none` if no item matches, or with
-/// `many` if several do.
-fn find_unique(
-    all: &Value,
-    is_match: impl Fn(&Value) -> bool,
-    none: String,
-    many: String,
-) -> Result<Value> {
-    match array_items(&all["items"])
-        .iter()
-        .filter(|one| is_match(one))
-        .collect::<Vec<_>>()
-        .as_slice()
-    {
-        [] => bail!(none),
-        [one] => Ok((*one).clone()),
-        all => {
-            let names: Vec<_> = all
-                .iter()
-                .map(|one| sanitized_text(one.get("path").unwrap_or(&one["id"])))
-                .collect();
-            bail!("{many}: {}", names.join(", "))
-        }
+/// Returns the only key in `matches`. Fails with the message `none` if there is no key, or with
+/// `many` if there are several.
+fn unique<K: ToString>(matches: impl Iterator<Item = K>, none: String, many: String) -> Result<K> {
+    let mut keys: Vec<K> = matches.collect();
+    if keys.len() > 1 {
+        let names: Vec<_> = keys.iter().map(|key| sanitized(&key.to_string())).collect();
+        bail!("{many}: {}", names.join(", "));
     }
+    keys.pop().context(none)
 }
 
 /// A restore point, accessed through the admin API.
 struct RestorePoint<'a> {
     session: &'a CliSession,
-    plan: String,
+    plan: Uuid,
     id: u64,
 }
 
 impl<'a> RestorePoint<'a> {
     async fn resolve(session: &'a CliSession, from: &RestorePointSelector) -> Result<Self> {
-        let plan = super::plans::find(session, from.plan.as_deref()).await?.id.to_string();
+        let plan = plans::find(session, from.plan.as_deref()).await?.id;
         let id = match from.point {
             Some(id) => id,
             None => {
-                let points = session.get(&format!("backup-plans/{plan}/points")).await?;
-                let newest = points["items"][0]["id"].as_u64();
+                let newest = plans::list_points(session, plan).await?.first().map(|point| point.id);
                 newest.context("there is no restore point yet: `posthouse backup now` makes one")?
             }
         };
         Ok(Self { session, plan, id })
     }
 
-    async fn get(&self, rest: &str) -> Result<Value> {
+    async fn get<T: DeserializeOwned>(&self, rest: &str) -> Result<ApiResponse<T>> {
         self.session
-            .get(&format!("backup-plans/{}/points/{}/mailboxes{rest}", self.plan, self.id))
+            .get_as(&format!("backup-plans/{}/points/{}/mailboxes{rest}", self.plan, self.id))
             .await
     }
 
     /// Looks up the id of a mailbox by the address that it had at the restore point, or by the
     /// local part of that address.
-    async fn mailbox(&self, name: &str) -> Result<String> {
-        if uuid::Uuid::parse_str(name).is_ok() {
-            return Ok(name.to_owned());
+    async fn mailbox(&self, name: &str) -> Result<Uuid> {
+        if let Ok(id) = Uuid::parse_str(name) {
+            return Ok(id);
         }
-        let found = self.get(&format!("?limit=1000&search={}", percent::encode(name))).await?;
-        let is_match = |one: &Value| {
-            let address = sanitized_text(&one["address"]);
+        let found = self
+            .get::<SavedMailboxPage>(&format!("?limit=1000&search={}", percent::encode(name)))
+            .await?;
+        let is_match = |mailbox: &&SavedMailboxView| {
+            let address = sanitized(&mailbox.address);
             let local = address.split('@').next().unwrap_or_default();
             address.eq_ignore_ascii_case(name) || local.eq_ignore_ascii_case(name)
         };
@@ -181,17 +182,17 @@ impl<'a> RestorePoint<'a> {
             self.id
         );
         let many = format!("there are several {name}; give the whole address, or one of these ids");
-        Ok(sanitized_text(&find_unique(&found, is_match, none, many)?["id"]))
+        unique(found.items.iter().filter(is_match).map(|mailbox| mailbox.id), none, many)
     }
 
     /// Looks up the path of a folder by its name.
-    async fn folder(&self, mailbox: &str, name: &str) -> Result<String> {
-        let all = self.get(&format!("/{mailbox}/folders")).await?;
+    async fn folder(&self, mailbox: Uuid, name: &str) -> Result<String> {
+        let all = self.get::<SavedFolders>(&format!("/{mailbox}/folders")).await?;
         let name = if name.eq_ignore_ascii_case("INBOX") { "INBOX" } else { name };
         // "./Tasks" selects the mail folder if a task list has the same name.
-        let is_match = |one: &Value| match name.strip_prefix("./") {
-            Some(path) => one["path"] == path,
-            None => one["path"] == name || one["name"] == name,
+        let is_match = |folder: &&SavedFolderView| match name.strip_prefix("./") {
+            Some(path) => folder.path == path,
+            None => folder.path == name || folder.name == name,
         };
         let none = format!(
             "the mailbox had no folder {name}: `posthouse backup browse MAILBOX` lists them"
@@ -199,7 +200,7 @@ impl<'a> RestorePoint<'a> {
         let many = format!(
             "there are several {name}; give one of these paths, that of mail with ./ before it"
         );
-        Ok(find_unique(&all, is_match, none, many)?["path"].as_str().unwrap_or_default().to_owned())
+        unique(all.items.iter().filter(is_match).map(|folder| folder.path.clone()), none, many)
     }
 }
 
@@ -210,18 +211,19 @@ pub(super) async fn command(session: &CliSession, command: GranularRestoreComman
             let words = percent::encode(search.as_deref().unwrap_or_default());
             let mut query = format!("?limit={limit}&offset={offset}&search={words}");
             let Some(mailbox) = mailbox else {
-                return session.print_list(&point.get(&query).await?, MAILBOXES);
+                let page = point.get::<SavedMailboxPage>(&query).await?;
+                return session.print_rows(&page.json, &page.items, Some(page.total), MAILBOXES);
             };
             let mailbox = point.mailbox(&mailbox).await?;
             if let Some(folder) = &folder {
                 query +=
-                    &format!("&folder={}", percent::encode(&point.folder(&mailbox, folder).await?));
+                    &format!("&folder={}", percent::encode(&point.folder(mailbox, folder).await?));
             } else if search.is_none() {
-                return session
-                    .print_list(&point.get(&format!("/{mailbox}/folders")).await?, FOLDERS);
+                let folders = point.get::<SavedFolders>(&format!("/{mailbox}/folders")).await?;
+                return session.print_rows(&folders.json, &folders.items, None, FOLDERS);
             }
-            let found = point.get(&format!("/{mailbox}/items{query}")).await?;
-            session.print_list(&format_timestamps(session, found, "/item/received"), ITEMS)
+            let page = point.get::<SavedItemPage>(&format!("/{mailbox}/items{query}")).await?;
+            session.print_rows(&page.json, &page.items, Some(page.total), ITEMS)
         }
         GranularRestoreCommand::Bring(arguments) => restore_items(session, arguments).await,
         GranularRestoreCommand::Restores(command) => restore_jobs::command(session, command).await,
@@ -230,22 +232,28 @@ pub(super) async fn command(session: &CliSession, command: GranularRestoreComman
 
 async fn restore_items(session: &CliSession, arguments: RestoreArguments) -> Result<()> {
     let point = RestorePoint::resolve(session, &arguments.from).await?;
-    let mut request = json!({
-        "plan": point.plan, "point": point.id, "domain": arguments.domain, "items": arguments.item, "way": arguments.way, "under": arguments.under,
-    });
+    let mut request = RestoreRequest {
+        plan: point.plan,
+        point: point.id,
+        domain: arguments.domain,
+        items: arguments.item,
+        way: serde_json::from_value(json!(arguments.way))?,
+        under: arguments.under,
+        ..RestoreRequest::default()
+    };
     if let Some(mailbox) = &arguments.mailbox {
         let mailbox = point.mailbox(mailbox).await?;
         if let Some(folder) = &arguments.folder {
-            request["folder"] = json!(point.folder(&mailbox, folder).await?);
+            request.folder = Some(point.folder(mailbox, folder).await?);
         }
-        request["mailbox"] = json!(mailbox);
+        request.mailbox = Some(mailbox);
     }
     if let Some(to) = &arguments.to {
-        request["to"] = json!(session.id("users", to).await?);
+        request.to = Some(session.id("users", to).await?.parse()?);
     }
-    let id = sanitized_text(&session.post("restores", &request).await?["id"]);
-    let restore = wait_until_idle(session, &id).await?;
-    if restore["state"] != "ready" {
+    let id = session.post_as::<RestoreView>("restores", &request).await?.id;
+    let restore = wait_until_idle(session, id).await?;
+    if restore.state != RestoreState::Ready {
         return print_result(session, &restore);
     }
     if arguments.preview || !session.json {
@@ -257,5 +265,5 @@ async fn restore_items(session: &CliSession, arguments: RestoreArguments) -> Res
     if arguments.preview || !(arguments.yes || confirm("Restore this?", session.json)?) {
         return Ok(());
     }
-    start(session, &id).await
+    start(session, id).await
 }

@@ -4,18 +4,20 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
+use posthouse_api_types::{BackupPlans, RestorePoints};
 use posthouse_backup::{
-    BackupJob, BackupReport, BackupRetention, BackupSchedule, PlanView, RestorePointInfo,
-    RestoreTestReport,
+    BackupJob, BackupReport, BackupRetention, BackupSchedule, PlanInput, PlanView,
+    RestorePointInfo, RestoreTestReport,
 };
-use serde_json::{Value, json};
+use serde_json::json;
+use uuid::Uuid;
 
 use super::passphrase;
 use crate::{
     CliSession,
     backup_target::{self, TargetSecret},
     format_utc,
-    output::sanitize_char,
+    sanitize::sanitized,
 };
 
 const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
@@ -101,12 +103,12 @@ pub struct PlanSettings {
 }
 
 impl PlanSettings {
-    fn to_request_body(
+    fn to_input(
         &self,
         name: &str,
         before: Option<&PlanView>,
         prompt_for_passphrase: bool,
-    ) -> Result<Value> {
+    ) -> Result<PlanInput> {
         let location = match (&self.to, before) {
             (Some(to), _) => backup_target::parse_target(to)?,
             (None, Some(before)) => before.location.clone(),
@@ -123,37 +125,31 @@ impl PlanSettings {
             .collect();
         let weekdays = if on.is_empty() { weekdays } else { on };
         let kept = before.map(|one| one.retention).unwrap_or_default();
-        let mut input = json!({
-            "name": name,
-            "location": location,
-            "timetable": BackupSchedule { weekdays, time: self.at.clone().unwrap_or(time) },
-            "retention": BackupRetention {
+        let has_secret = self.to.is_some() || self.secret.secret_file.is_some();
+        let secret = has_secret.then(|| self.secret.read_for(&location)).transpose()?;
+        let file = self.passphrase_file.as_deref();
+        let has_passphrase = prompt_for_passphrase || file.is_some();
+        let restore_test_days = self.rehearsal_days.or(before.map(|one| one.restore_test_days));
+        Ok(PlanInput {
+            name: name.to_owned(),
+            location,
+            secret,
+            passphrase: has_passphrase.then(|| passphrase(file, true)).transpose()?,
+            timetable: BackupSchedule { weekdays, time: self.at.clone().unwrap_or(time) },
+            retention: BackupRetention {
                 days: self.keep_days.unwrap_or(kept.days),
                 weeks: self.keep_weeks.unwrap_or(kept.weeks),
                 months: self.keep_months.unwrap_or(kept.months),
             },
-            "paused": self.paused.or(before.map(|one| one.paused)).unwrap_or(false),
-        });
-        if let Some(days) = self.rehearsal_days.or(before.map(|one| one.restore_test_days)) {
-            input["rehearsal_days"] = json!(days);
-        }
-        if self.to.is_some() || self.secret.secret_file.is_some() {
-            input["secret"] = json!(*self.secret.read_for(&location)?);
-        }
-        if prompt_for_passphrase || self.passphrase_file.is_some() {
-            input["passphrase"] = json!(*passphrase(self.passphrase_file.as_deref(), true)?);
-        }
-        Ok(input)
+            restore_test_days: restore_test_days.unwrap_or(PlanInput::default_restore_test_days()),
+            paused: self.paused.or(before.map(|one| one.paused)).unwrap_or(false),
+        })
     }
-}
-
-async fn all(session: &CliSession) -> Result<Vec<PlanView>> {
-    Ok(serde_json::from_value(session.get("backup-plans").await?["items"].take())?)
 }
 
 /// Returns the plan with this name or, if no name is given, the only plan.
 pub(crate) async fn find(session: &CliSession, name: Option<&str>) -> Result<PlanView> {
-    let mut all = all(session).await?;
+    let mut all = session.get_as::<BackupPlans>("backup-plans").await?.body.items;
     ensure!(!all.is_empty(), "there is no plan: make one with `posthouse backup plan add`");
     let names = all.iter().map(|plan| plan.name.clone()).collect::<Vec<_>>().join(", ");
     all.retain(|plan| name.is_none_or(|name| plan.name.eq_ignore_ascii_case(name)));
@@ -161,7 +157,7 @@ pub(crate) async fn find(session: &CliSession, name: Option<&str>) -> Result<Pla
 }
 
 fn print_sanitized(text: &str) {
-    say!("{}", text.chars().map(sanitize_char).collect::<String>());
+    say!("{}", sanitized(text));
 }
 
 fn print_plan(plan: &PlanView) {
@@ -197,20 +193,22 @@ fn describe_point(point: &RestorePointInfo) -> String {
 pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<()> {
     let plan = match command {
         PlanCommand::List => {
-            let all = all(session).await?;
-            if session.json || all.is_empty() {
-                return session.print_list(&json!({ "items": all }), &[]);
+            let all = session.get_as::<BackupPlans>("backup-plans").await?;
+            if session.json || all.items.is_empty() {
+                return session.print_rows(&all.json, &all.items, None, &[]);
             }
-            all.iter().for_each(print_plan);
+            all.items.iter().for_each(print_plan);
             return Ok(());
         }
         PlanCommand::Add { name, settings } => {
-            session.post("backup-plans", &settings.to_request_body(&name, None, true)?).await?
+            session
+                .post_as::<PlanView>("backup-plans", &settings.to_input(&name, None, true)?)
+                .await?
         }
         PlanCommand::Set { name, settings, new_passphrase } => {
             let before = find(session, Some(&name)).await?;
-            let input = settings.to_request_body(&before.name, Some(&before), new_passphrase)?;
-            session.put(&format!("backup-plans/{}", before.id), &input).await?
+            let input = settings.to_input(&before.name, Some(&before), new_passphrase)?;
+            session.put_as(&format!("backup-plans/{}", before.id), &input).await?
         }
         PlanCommand::Remove { name } => {
             let plan = find(session, Some(&name)).await?;
@@ -226,16 +224,20 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
         }
     };
     if session.json {
-        return session.print_object(&plan);
+        return session.print_object(&plan.json);
     }
-    print_plan(&serde_json::from_value(plan)?);
+    print_plan(&plan);
     Ok(())
 }
 
 pub(super) async fn points(session: &CliSession, which: &PlanSelector) -> Result<()> {
     let id = find(session, which.plan.as_deref()).await?.id;
-    let mut response = session.get(&format!("backup-plans/{id}/points")).await?;
-    print_points(&serde_json::from_value::<Vec<_>>(response["items"].take())?, session.json)
+    print_points(&list_points(session, id).await?, session.json)
+}
+
+/// Returns the restore points of a plan, newest first.
+pub(super) async fn list_points(session: &CliSession, plan: Uuid) -> Result<Vec<RestorePointInfo>> {
+    Ok(session.get_as::<RestorePoints>(&format!("backup-plans/{plan}/points")).await?.body.items)
 }
 
 pub(super) fn print_points(points: &[RestorePointInfo], json: bool) -> Result<()> {
@@ -257,8 +259,7 @@ pub(super) async fn run_job(
     let before = find(session, which.plan.as_deref()).await?;
     let path = format!("backup-plans/{}", before.id);
     let what = if job == BackupJob::Backup { "runs" } else { "rehearsals" };
-    let mut plan: PlanView =
-        serde_json::from_value(session.post(&format!("{path}/{what}"), &json!({})).await?)?;
+    let mut plan: PlanView = session.post_as(&format!("{path}/{what}"), &json!({})).await?.body;
     let (mut last_progress, mut failures) = (None, 0);
     while plan.asked.contains(&job) {
         tokio::time::sleep(POLL_INTERVAL).await;

@@ -4,25 +4,38 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
+use posthouse_api_types::RestoreList;
+use posthouse_backup::restore::{
+    PreviewLine, RestoreChangePage, RestoreChangeView, RestoreCounts, RestoreReport, RestoreState,
+    RestoreView,
+};
 use posthouse_net::percent;
 use serde_json::{Value, json};
+use uuid::Uuid;
 
 use crate::{
-    CliSession, format_utc,
-    output::{Column, sanitize_char},
+    CliSession, client::ApiResponse, format_utc, output::TableColumn, sanitize::sanitized,
 };
 
-const FOLDER_COLUMNS: &[Column] = &[
-    ("MAILBOX", "address"),
-    ("FOLDER", "name"),
-    ("ADD", "counts.added"),
-    ("CHANGE", "counts.changed"),
-    ("TO THE BIN", "counts.removed"),
+const FOLDER_COLUMNS: &[TableColumn<PreviewLine>] = &[
+    ("MAILBOX", |line| json!(line.address)),
+    ("FOLDER", |line| json!(line.name)),
+    ("ADD", |line| json!(line.counts.added)),
+    ("CHANGE", |line| json!(line.counts.changed)),
+    ("TO THE BIN", |line| json!(line.counts.removed)),
 ];
-const CHANGES: &[Column] =
-    &[("", "deed"), ("CAME", "item.received"), ("FROM", "item.from"), ("SUBJECT", "item.subject")];
-const RESTORES: &[Column] =
-    &[("ID", "id"), ("ASKED", "asked"), ("STATE", "state"), ("WHAT", "what")];
+const CHANGES: &[TableColumn<RestoreChangeView>] = &[
+    ("", |change| json!(change.action)),
+    ("CAME", |change| json!(format_utc(change.item.received.0))),
+    ("FROM", |change| json!(change.item.from)),
+    ("SUBJECT", |change| json!(change.item.subject)),
+];
+const RESTORES: &[TableColumn<RestoreView>] = &[
+    ("ID", |restore| json!(restore.id)),
+    ("ASKED", |restore| json!(format_utc(restore.asked.0))),
+    ("STATE", |restore| json!(restore.state)),
+    ("WHAT", |restore| json!(restore.what)),
+];
 
 /// Commands for restore jobs.
 #[derive(Debug, Subcommand)]
@@ -32,61 +45,51 @@ pub enum RestoreJobCommand {
     /// Show the preview or the report of a restore job.
     Show {
         /// Id of the restore job.
-        id: uuid::Uuid,
+        id: Uuid,
     },
     /// List each item that a restore job would add, change or remove.
     Changes {
         /// Id of the restore job.
-        id: uuid::Uuid,
+        id: Uuid,
     },
     /// Start a previewed restore job, or follow one that is running.
     Start {
         /// Id of the restore job.
-        id: uuid::Uuid,
+        id: Uuid,
     },
     /// Cancel a restore job. Items that were already restored remain.
     Cancel {
         /// Id of the restore job.
-        id: uuid::Uuid,
+        id: Uuid,
     },
-}
-
-pub(super) fn sanitized_text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().chars().map(sanitize_char).collect()
-}
-
-pub(super) fn array_items(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 pub(super) async fn command(session: &CliSession, command: RestoreJobCommand) -> Result<()> {
     match command {
-        RestoreJobCommand::List => session.print_list(
-            &format_timestamps(session, session.get("restores").await?, "/asked"),
-            RESTORES,
-        ),
-        RestoreJobCommand::Show { id } => {
-            print_report(session, &session.get(&format!("restores/{id}")).await?)
+        RestoreJobCommand::List => {
+            let restores = session.get_as::<RestoreList>("restores").await?;
+            session.print_rows(&restores.json, &restores.items, None, RESTORES)
         }
-        RestoreJobCommand::Changes { id } => print_changes(session, &id.to_string()).await,
-        RestoreJobCommand::Start { id } => start(session, &id.to_string()).await,
-        RestoreJobCommand::Cancel { id } => print_report(
-            session,
-            &session.post(&format!("restores/{id}/cancel"), &json!({})).await?,
-        ),
+        RestoreJobCommand::Show { id } => print_report(session, &fetch(session, id).await?),
+        RestoreJobCommand::Changes { id } => print_changes(session, id).await,
+        RestoreJobCommand::Start { id } => start(session, id).await,
+        RestoreJobCommand::Cancel { id } => {
+            let restore = session.post_as(&format!("restores/{id}/cancel"), &json!({})).await?;
+            print_report(session, &restore)
+        }
     }
 }
 
-/// Formats the timestamp at the JSON pointer `time` in each item, unless JSON output is requested.
-pub(super) fn format_timestamps(session: &CliSession, mut found: Value, time: &str) -> Value {
-    let items = found["items"].as_array_mut().filter(|_| !session.json);
-    for at in items.into_iter().flatten().filter_map(|one| one.pointer_mut(time)) {
-        *at = json!(format_utc(at.as_u64().unwrap_or_default()));
-    }
-    found
+async fn fetch(session: &CliSession, id: Uuid) -> Result<ApiResponse<RestoreView>> {
+    session.get_as(&format!("restores/{id}")).await
 }
 
-pub(super) async fn start(session: &CliSession, id: &str) -> Result<()> {
+/// Returns the name that a state has in the API.
+fn state_name(state: RestoreState) -> String {
+    json!(state).as_str().unwrap_or_default().to_owned()
+}
+
+pub(super) async fn start(session: &CliSession, id: Uuid) -> Result<()> {
     session.post(&format!("restores/{id}/start"), &json!({})).await?;
     if !session.json {
         say!("It goes on without this command; `posthouse backup restores cancel {id}` stops it.");
@@ -94,33 +97,29 @@ pub(super) async fn start(session: &CliSession, id: &str) -> Result<()> {
     print_result(session, &wait_until_idle(session, id).await?)
 }
 
-pub(super) fn print_result(session: &CliSession, restore: &Value) -> Result<()> {
+pub(super) fn print_result(session: &CliSession, restore: &ApiResponse<RestoreView>) -> Result<()> {
     print_report(session, restore)?;
-    if restore["state"] != "done" {
-        bail!("the restore is {}: not everything is back", sanitized_text(&restore["state"]));
+    if restore.state != RestoreState::Done {
+        bail!("the restore is {}: not everything is back", state_name(restore.state));
     }
     Ok(())
 }
 
 /// Polls a restore job and prints its progress until it is neither previewing nor running.
-pub(super) async fn wait_until_idle(session: &CliSession, id: &str) -> Result<Value> {
-    let (mut poll_interval, mut last_line) = (Duration::from_millis(20), String::new());
+pub(super) async fn wait_until_idle(
+    session: &CliSession,
+    id: Uuid,
+) -> Result<ApiResponse<RestoreView>> {
+    let (mut poll_interval, mut last_line) = (Duration::from_millis(20), None);
     loop {
-        let restore = session.get(&format!("restores/{id}")).await?;
-        let report = match restore["state"].as_str() {
-            Some("previewing") => &restore["preview"],
-            Some("running") => &restore["report"],
+        let restore = fetch(session, id).await?;
+        let report = match restore.state {
+            RestoreState::Previewing => &restore.preview,
+            RestoreState::Running => &restore.report,
             _ => return Ok(restore),
         };
-        let line = match report["waiting"].is_string() {
-            true => format!("… it waits: {}", sanitized_text(&report["waiting"])),
-            false => {
-                let (done, all, added) =
-                    (&report["done"], &report["mailboxes"], &report["counts"]["added"]);
-                format!("… {done} of {all} mailboxes, {added} items")
-            }
-        };
-        if !session.json && report.is_object() && line != last_line {
+        let line = report.as_ref().map(progress_line);
+        if let Some(line) = line.as_ref().filter(|_| !session.json && line != last_line) {
             eprintln!("{line}");
         }
         last_line = line;
@@ -129,68 +128,81 @@ pub(super) async fn wait_until_idle(session: &CliSession, id: &str) -> Result<Va
     }
 }
 
-pub(super) fn print_report(session: &CliSession, restore: &Value) -> Result<()> {
+fn progress_line(report: &RestoreReport) -> String {
+    let RestoreReport { done, mailboxes, counts, waiting, .. } = report;
+    match waiting {
+        Some(reason) => format!("… it waits: {}", sanitized(reason)),
+        None => format!("… {done} of {mailboxes} mailboxes, {} items", counts.added),
+    }
+}
+
+pub(super) fn print_report(session: &CliSession, restore: &ApiResponse<RestoreView>) -> Result<()> {
     if session.json {
-        return session.print_object(restore);
+        return session.print_object(&restore.json);
     }
-    let at = format_utc(restore["at"].as_u64().unwrap_or_default());
-    say!("{} as of {at}: {}", sanitized_text(&restore["what"]), sanitized_text(&restore["state"]));
-    let is_preview = restore["report"].is_null();
-    let report = &restore[if is_preview { "preview" } else { "report" }];
-    if !array_items(&report["lines"]).is_empty() {
-        session.print_list(&report["lines"], FOLDER_COLUMNS)?;
+    let at = format_utc(restore.at.0);
+    say!("{} as of {at}: {}", sanitized(&restore.what), state_name(restore.state));
+    let empty = RestoreReport::default();
+    let report = restore.report.as_ref().or(restore.preview.as_ref()).unwrap_or(&empty);
+    if !report.lines.is_empty() {
+        session.print_rows(&restore.json, &report.lines, None, FOLDER_COLUMNS)?;
     }
-    if report["more_lines"].as_u64() > Some(0) {
+    if report.more_lines > 0 {
         say!("(and more folders)");
     }
-    let count = |name: &str| report["counts"][name].as_u64().unwrap_or_default();
-    let [added, changed, removed, same] = ["added", "changed", "removed", "same"].map(count);
-    let (lead, size) =
-        (if is_preview { "It would be" } else { "So far" }, count("bytes") / 1_000_000);
-    let lead = if is_preview || restore["state"] == "running" { lead } else { "In all" };
+    let RestoreCounts { added, changed, removed, same, bytes, .. } = report.counts;
+    let size = bytes / 1_000_000;
+    let lead = match (&restore.report, restore.state) {
+        (None, _) => "It would be",
+        (Some(_), RestoreState::Running) => "So far",
+        (Some(_), _) => "In all",
+    };
     say!(
         "{lead}: {added} added ({size} MB), {changed} changed, {removed} to the bin, {same} left as they are."
     );
-    let problems =
-        array_items(&report["problems"]).iter().chain([&report["waiting"], &report["error"]]);
-    for problem in problems.filter(|problem| problem.is_string()) {
-        say!("! {}", sanitized_text(problem));
+    for problem in report.problems.iter().chain(&report.waiting).chain(&report.error) {
+        say!("! {}", sanitized(problem));
     }
-    if report["more_problems"].as_u64() > Some(0) {
-        say!("! and {} more: the log of warnings has them", report["more_problems"]);
+    if report.more_problems > 0 {
+        say!("! and {} more: the log of warnings has them", report.more_problems);
     }
     Ok(())
 }
 
-async fn print_changes(session: &CliSession, id: &str) -> Result<()> {
-    let mut all = Vec::new();
-    let restore = session.get(&format!("restores/{id}")).await?;
-    if restore["preview"]["more_lines"].as_u64() > Some(0) {
+async fn print_changes(session: &CliSession, id: Uuid) -> Result<()> {
+    let preview = fetch(session, id).await?.body.preview.unwrap_or_default();
+    if preview.more_lines > 0 {
         eprintln!("More folders change than are listed: ask for the preview of a smaller part.");
     }
-    for line in array_items(&restore["preview"]["lines"]) {
-        let path = percent::encode(line["path"].as_str().unwrap_or_default());
-        let path = format!(
-            "restores/{id}/changes?limit=1000&mailbox={}&path={path}",
-            sanitized_text(&line["mailbox"])
-        );
-        let mut items = Vec::new();
-        loop {
-            let page = session.get(&format!("{path}&offset={}", items.len())).await?;
-            items.extend_from_slice(array_items(&page["items"]));
-            if array_items(&page["items"]).is_empty()
-                || page["total"].as_u64() <= Some(items.len() as u64)
-            {
-                break;
-            }
-        }
-        let folder = json!({ "address": line["address"], "name": line["name"], "items": items });
+    let mut all = Vec::new();
+    for line in &preview.lines {
+        let changes = fetch_changes(session, id, line).await?;
         if session.json {
-            all.push(folder);
+            all.push(json!({ "address": line.address, "name": line.name, "items": changes }));
         } else {
-            say!("{}, {}:", sanitized_text(&line["address"]), sanitized_text(&line["name"]));
-            session.print_list(&format_timestamps(session, folder, "/item/received"), CHANGES)?;
+            say!("{}, {}:", sanitized(&line.address), sanitized(&line.name));
+            session.print_rows(&Value::Null, &changes, None, CHANGES)?;
         }
     }
     if session.json { session.print_object(&json!(all)) } else { Ok(()) }
+}
+
+/// Fetches all pages of the changes in one folder of a preview.
+async fn fetch_changes(
+    session: &CliSession,
+    id: Uuid,
+    line: &PreviewLine,
+) -> Result<Vec<RestoreChangeView>> {
+    let folder = percent::encode(&line.path);
+    let path = format!("restores/{id}/changes?limit=1000&mailbox={}&path={folder}", line.mailbox);
+    let mut changes = Vec::new();
+    loop {
+        let RestoreChangePage { items, total } =
+            session.get_as(&format!("{path}&offset={}", changes.len())).await?.body;
+        let is_empty = items.is_empty();
+        changes.extend(items);
+        if is_empty || total <= changes.len() {
+            return Ok(changes);
+        }
+    }
 }

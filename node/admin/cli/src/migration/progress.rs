@@ -6,78 +6,80 @@ use std::{
 };
 
 use anyhow::{Result, bail};
-use serde_json::{Value, json};
-
-use super::{items, text};
-use crate::{
-    CliSession,
-    output::{Column, sanitize_char},
+use posthouse_api_types::{MigrationUserList, MigrationUserView};
+use posthouse_migration::{
+    MigrationActivity, MigrationFolder, MigrationProgress, MigrationRemark, MigrationReport,
+    MigrationStage,
 };
+use serde_json::json;
 
-const USER_COLUMNS: &[Column] = &[
-    ("USER", "address"),
-    ("NAME THERE", "login"),
-    ("STAGE", "stage"),
-    ("RUN", "progress.job"),
-    ("STATE", "progress.activity"),
-    ("MESSAGES", "progress.found.messages"),
-    ("NEW", "progress.new.messages"),
-    ("BROUGHT", "progress.brought.messages"),
-    ("OBJECTS", "progress.found.objects"),
-    ("PROBLEMS", "progress.problems"),
+use crate::{CliSession, client::ApiResponse, output::TableColumn, sanitize::sanitized};
+
+const USER_COLUMNS: &[TableColumn<MigrationUserView>] = &[
+    ("USER", |user| json!(user.address)),
+    ("NAME THERE", |user| json!(user.person.login)),
+    ("STAGE", |user| json!(user.person.stage)),
+    ("RUN", |user| json!(user.person.progress.job)),
+    ("STATE", |user| json!(user.person.progress.activity)),
+    ("MESSAGES", |user| json!(user.person.progress.found.messages)),
+    ("NEW", |user| json!(user.person.progress.new.messages)),
+    ("BROUGHT", |user| json!(user.person.progress.imported.messages)),
+    ("OBJECTS", |user| json!(user.person.progress.found.objects)),
+    ("PROBLEMS", |user| json!(user.person.progress.problems)),
 ];
-const FOLDERS: &[Column] = &[
-    ("FOLDER THERE", "there"),
-    ("HERE", "here"),
-    ("MESSAGES", "found.messages"),
-    ("NEW", "new.messages"),
-    ("OBJECTS", "found.objects"),
+const FOLDERS: &[TableColumn<MigrationFolder>] = &[
+    ("FOLDER THERE", |folder| json!(folder.there)),
+    ("HERE", |folder| json!(folder.here)),
+    ("MESSAGES", |folder| json!(folder.found.messages)),
+    ("NEW", |folder| json!(folder.new.messages)),
+    ("OBJECTS", |folder| json!(folder.found.objects)),
 ];
 /// The interval between status polls. If the output is not a terminal, progress is printed only
 /// every `PROGRESS_LINE_INTERVAL`.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 const PROGRESS_LINE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Replaces control characters in text that came from another server.
-pub(super) fn sanitized_text(value: &Value) -> String {
-    text(value).chars().map(sanitize_char).collect()
+fn sum(users: &[MigrationUserView], select: fn(&MigrationProgress) -> u64) -> u64 {
+    users.iter().map(|user| select(&user.person.progress)).sum()
 }
 
-fn sum(people: &[Value], pointer: &str) -> u64 {
-    people.iter().filter_map(|one| one["progress"].pointer(pointer)?.as_u64()).sum()
+/// Fetches the users of the migration at `path`.
+pub(super) async fn fetch(session: &CliSession, path: &str) -> Result<MigrationUserList> {
+    Ok(session.get_as(&format!("{path}/people")).await?.body)
 }
 
-pub(super) fn print(session: &CliSession, all: &Value) -> Result<()> {
-    session.print_list(all, USER_COLUMNS)?;
+pub(super) fn print(session: &CliSession, list: &MigrationUserList) -> Result<()> {
+    let users = &list.items;
+    session.print_rows(&json!(list), users, None, USER_COLUMNS)?;
     if session.json {
         return Ok(());
     }
-    for one in items(all).iter().filter(|one| one["progress"]["failure"].is_string()) {
-        say!(
-            "{}: {}",
-            sanitized_text(&one["address"]),
-            sanitized_text(&one["progress"]["failure"])
-        );
+    for user in users {
+        if let Some(failure) = &user.person.progress.failure {
+            say!("{}: {}", sanitized(&user.address), sanitized(failure));
+        }
     }
-    if sum(items(all), "/problems") > 0 {
+    if sum(users, |progress| progress.problems) > 0 {
         say!("`posthouse migration report MOVE USER` says what did not come, and why.");
     }
-    let has_missing_items =
-        |one: &Value| one["stage"] == "switched" && one["progress"]["problems"] != 0;
-    if items(all).iter().any(has_missing_items) {
+    if users.iter().any(|user| is_switched(user) && user.person.progress.problems != 0) {
         say!("For who is switched, only `posthouse migration run` tries that again.");
     }
-    if items(all).iter().any(|one| one["progress"]["seconds"].is_u64()) {
-        let minutes = sum(items(all), "/seconds").div_ceil(60);
+    if users.iter().any(|user| user.person.progress.seconds.is_some()) {
+        let minutes = sum(users, |progress| progress.seconds.unwrap_or(0)).div_ceil(60);
         say!("One after the other, fetching what is new would take about {minutes} min.");
     }
     Ok(())
 }
 
+fn is_switched(user: &MigrationUserView) -> bool {
+    user.person.stage == MigrationStage::Switched
+}
+
 /// Returns a warning if some users have not had their final run, or an empty string otherwise.
 pub(super) async fn unswitched_users_warning(session: &CliSession, path: &str) -> Result<String> {
-    let all = session.get(&format!("{path}/people")).await?;
-    Ok(match items(&all).iter().filter(|one| one["stage"] != "switched").count() {
+    let users = fetch(session, path).await?.items;
+    Ok(match users.iter().filter(|user| !is_switched(user)).count() {
         0 => String::new(),
         count => format!(
             " {count} of its people have not had their last run: a new move brings what they have got there meanwhile."
@@ -85,19 +87,19 @@ pub(super) async fn unswitched_users_warning(session: &CliSession, path: &str) -
     })
 }
 
-pub(super) fn report(session: &CliSession, report: &Value) -> Result<()> {
+pub(super) fn report(session: &CliSession, report: &ApiResponse<MigrationReport>) -> Result<()> {
     if session.json {
-        return session.print_object(report);
+        return session.print_object(&report.json);
     }
-    session.print_list(&report["folders"], FOLDERS)?;
-    for remark in report["remarks"].as_array().into_iter().flatten() {
-        let kind = if remark["is_missing"] == true { "Missing" } else { "Note" };
-        let [folder, what, why] = ["folder", "what", "why"].map(|key| sanitized_text(&remark[key]));
+    session.print_rows(&report.json, &report.folders, None, FOLDERS)?;
+    for MigrationRemark { folder, what, why, is_missing } in &report.remarks {
+        let kind = if *is_missing { "Missing" } else { "Note" };
+        let [folder, what, why] = [folder, what, why].map(|text| sanitized(text));
         let folder = if folder.is_empty() { folder } else { format!("{folder}: ") };
         say!("{kind}: {folder}{what}: {why}");
     }
-    if let Some(more) = report["more"].as_u64().filter(|more| *more > 0) {
-        say!("And {more} more.");
+    if report.more > 0 {
+        say!("And {} more.", report.more);
     }
     Ok(())
 }
@@ -107,30 +109,31 @@ pub(super) fn report(session: &CliSession, report: &Value) -> Result<()> {
 pub(super) async fn wait_for_runs(
     session: &CliSession,
     path: &str,
-    is_selected: impl Fn(&Value) -> bool,
+    is_selected: impl Fn(&MigrationUserView) -> bool,
     until_switched: bool,
 ) -> Result<()> {
     let (started, mut last_printed) = (Instant::now(), Instant::now());
     let is_terminal = std::io::stderr().is_terminal();
-    let mut first: Option<Vec<Value>> = None;
+    let mut first = None;
     let people = loop {
-        let all = session.get(&format!("{path}/people")).await?;
-        let people: Vec<Value> =
-            items(&all).iter().filter(|one| is_selected(one)).cloned().collect();
+        let mut people = fetch(session, path).await?.items;
+        people.retain(&is_selected);
         let first = first.get_or_insert_with(|| people.clone());
         // A failure that was recorded before the wait began does not belong to the final run.
-        let is_old =
-            |one: &Value| started.elapsed() < PROGRESS_LINE_INTERVAL && first.contains(one);
-        let is_busy = |one: &&Value| match text(&one["progress"]["activity"]) {
-            "waiting" | "working" => true,
-            "failed" | "stopped" if !is_old(one) => false,
-            _ => until_switched && one["stage"] == "switching",
+        let is_old = |user: &MigrationUserView| {
+            started.elapsed() < PROGRESS_LINE_INTERVAL && first.contains(user)
+        };
+        let is_busy = |user: &&MigrationUserView| match user.person.progress.activity {
+            MigrationActivity::Waiting | MigrationActivity::Working => true,
+            MigrationActivity::Failed | MigrationActivity::Stopped if !is_old(user) => false,
+            _ => until_switched && user.person.stage == MigrationStage::Switching,
         };
         let busy = people.iter().filter(is_busy).count();
         if busy == 0 {
             break people;
         }
-        let (done, new) = (sum(&people, "/done/messages"), sum(&people, "/new/messages"));
+        let done = sum(&people, |progress| progress.done.messages);
+        let new = sum(&people, |progress| progress.new.messages);
         let line = format!(
             "{} of {} people, {done} of {new} messages so far",
             people.len() - busy,
@@ -147,10 +150,12 @@ pub(super) async fn wait_for_runs(
     if is_terminal {
         eprintln!();
     }
-    let failed = people.iter().filter(|one| one["progress"]["activity"] != "done").count();
-    print(session, &json!({ "items": people }))?;
+    let is_done =
+        |user: &MigrationUserView| user.person.progress.activity == MigrationActivity::Done;
+    let (failed, total) = (people.iter().filter(|user| !is_done(user)).count(), people.len());
+    print(session, &MigrationUserList { items: people })?;
     if failed > 0 {
-        bail!("the run did not come to its end for {failed} of {} people", people.len());
+        bail!("the run did not come to its end for {failed} of {total} people");
     }
     Ok(())
 }

@@ -2,7 +2,9 @@
 
 use anyhow::{Context, Result, bail};
 use clap::{ArgGroup, Args};
-use serde_json::{Value, json};
+use posthouse_migration::{MigrationLogin, MigrationSource, Security};
+use serde_json::json;
+use zeroize::Zeroizing;
 
 use crate::{
     backup_target::{self, TargetSecret},
@@ -57,55 +59,70 @@ pub struct MigrationSources {
     password_stdin: bool,
 }
 
+/// The sources of a migration, and the password of each.
+#[derive(Default)]
+pub(super) struct SourcesWithPasswords {
+    pub origins: Vec<MigrationSource>,
+    pub passwords: Vec<Option<Zeroizing<String>>>,
+}
+
 impl MigrationSources {
-    fn auth_method(&self) -> Result<Value> {
+    fn login_method(&self) -> Result<MigrationLogin> {
         Ok(if let Some(name) = &self.administrator {
-            json!({ "by": "administrator", "name": name })
+            MigrationLogin::Administrator { name: name.clone() }
         } else if let Some(name) = &self.master {
-            json!({ "by": "master", "name": name, "separator": "*" })
+            MigrationLogin::Master { name: name.clone(), separator: "*".to_owned() }
         } else if let Some(name) = &self.exchange {
-            json!({ "by": "exchange", "name": name })
+            MigrationLogin::Exchange { name: name.clone() }
         } else if let Some(ids) = &self.microsoft {
             let (tenant, client) =
                 ids.split_once('/').context("--microsoft takes two ids: TENANT/APPLICATION")?;
-            json!({ "by": "microsoft", "tenant": tenant, "client": client })
+            MigrationLogin::Microsoft { tenant: tenant.to_owned(), client: client.to_owned() }
+        } else if self.kerio {
+            MigrationLogin::Kerio
         } else {
-            json!({ "by": if self.kerio { "kerio" } else { "own" } })
+            MigrationLogin::Own
         })
     }
 
-    /// Returns the sources and their passwords in the API's format. Prompts for the passwords.
-    pub(super) fn read(&self) -> Result<(Vec<Value>, Vec<Option<String>>)> {
+    /// Returns the sources and their passwords. Prompts for the passwords.
+    pub(super) fn read(&self) -> Result<SourcesWithPasswords> {
         if self.fingerprint.is_some() && self.imap.is_none() && self.dav.is_empty() {
             bail!("--fingerprint needs its server: give --imap or --dav and their options too");
         }
-        let mut all = Vec::new();
+        let password_of = |user: Option<&str>| {
+            user.map(|user| password(user, self.password_stdin).map(Zeroizing::new)).transpose()
+        };
+        let mut all = SourcesWithPasswords::default();
         if let Some(server) = &self.imap {
-            let ((host, port), auth) = (host_and_port(server)?, self.auth_method()?);
-            let port = port.unwrap_or(if self.tls == "tls" { 993 } else { 143 });
-            let whose = (auth["by"] != "own").then(|| format!("the administrator of {host}"));
-            let origin = json!({
-                "kind": "imap", "host": host, "port": port, "security": self.tls,
-                "fingerprint": self.fingerprint, "sign_on": auth,
+            let ((host, port), login_method) = (host_and_port(server)?, self.login_method()?);
+            let security: Security = serde_json::from_value(json!(self.tls))?;
+            let port = port.unwrap_or(if security == Security::Tls { 993 } else { 143 });
+            let user = (login_method != MigrationLogin::Own)
+                .then(|| format!("the administrator of {host}"));
+            all.passwords.push(password_of(user.as_deref())?);
+            let fingerprint = self.fingerprint.clone();
+            all.origins.push(MigrationSource::Imap {
+                host,
+                port,
+                security,
+                fingerprint,
+                login_method,
             });
-            all.push((origin, whose));
         }
         if !self.dav.is_empty() {
-            let origin = json!({
-                "kind": "dav", "urls": self.dav, "fingerprint": self.fingerprint,
-                "administrator": self.dav_administrator,
+            all.passwords.push(password_of(self.dav_administrator.as_deref())?);
+            all.origins.push(MigrationSource::Dav {
+                urls: self.dav.clone(),
+                fingerprint: self.fingerprint.clone(),
+                administrator: self.dav_administrator.clone(),
             });
-            all.push((origin, self.dav_administrator.clone()));
         }
-        let with_password = |(origin, whose): (Value, Option<String>)| {
-            Ok((origin, whose.map(|whose| password(&whose, self.password_stdin)).transpose()?))
-        };
-        let mut all = all.into_iter().map(with_password).collect::<Result<Vec<_>>>()?;
         if let Some(files) = &self.files {
             let place = backup_target::parse_target(files)?;
-            let secret = self.secret.read_for(&place)?.to_string();
-            all.push((json!({ "kind": "files", "place": place }), Some(secret)));
+            all.passwords.push(Some(self.secret.read_for(&place)?));
+            all.origins.push(MigrationSource::Files { place });
         }
-        Ok(all.into_iter().unzip())
+        Ok(all)
     }
 }

@@ -1,0 +1,120 @@
+//! Shows and changes which mail is archived, and for how long.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, bail};
+use posthouse_api_types::{ArchiveRetention, ArchiveRules, ArchiveScope};
+use posthouse_store::Direction;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::DIRECTIONS;
+use crate::{CliSession, client::ApiResponse, output::TableColumn};
+
+const PATH: &str = "archive/rules";
+
+const SCOPES: &[TableColumn<ArchiveScope>] = &[
+    ("DOMAIN", |scope| cell_or(&scope.domain, "all")),
+    ("ARCHIVED", |scope| {
+        if scope.directions.is_empty() { json!("nothing") } else { json!(scope.directions) }
+    }),
+];
+const RETENTION: &[TableColumn<ArchiveRetention>] = &[
+    ("DOMAIN", |rule| cell_or(&rule.domain, "all")),
+    ("ADDRESS", |rule| cell_or(&rule.address, "all")),
+    ("DIRECTION", |rule| cell_or(&rule.direction, "all")),
+    ("DAYS", |rule| cell_or(&rule.days, "for ever")),
+];
+
+fn cell_or(value: &Option<impl Serialize>, placeholder: &str) -> Value {
+    value.as_ref().map_or_else(|| json!(placeholder), |value| json!(value))
+}
+
+pub(super) async fn show(session: &CliSession) -> Result<()> {
+    print(session, &session.get_as(PATH).await?)
+}
+
+/// Archives the mail of a domain in the given directions, or in all directions if none is given.
+pub(super) async fn enable(
+    session: &CliSession,
+    domain: Option<String>,
+    directions: Vec<String>,
+) -> Result<()> {
+    let directions = if directions.is_empty() { json!(DIRECTIONS) } else { json!(directions) };
+    set_scope(session, domain, serde_json::from_value(directions)?).await
+}
+
+/// Stops archiving the mail of a domain or, if none is given, of all domains.
+pub(super) async fn disable(session: &CliSession, domain: Option<String>) -> Result<()> {
+    match domain {
+        Some(_) => set_scope(session, domain, BTreeSet::new()).await,
+        None => update(session, |rules| rules.scopes.clear()).await,
+    }
+}
+
+async fn set_scope(
+    session: &CliSession,
+    domain: Option<String>,
+    directions: BTreeSet<Direction>,
+) -> Result<()> {
+    let domain = domain.map(|domain| domain.to_lowercase());
+    update(session, |rules| {
+        rules.scopes.retain(|scope| scope.domain != domain);
+        rules.scopes.push(ArchiveScope { domain, directions });
+    })
+    .await
+}
+
+/// Replaces the retention rule that has these criteria. `period` is a number of days, `forever`, or
+/// `none` to remove the rule.
+pub(super) async fn set_retention(
+    session: &CliSession,
+    period: &str,
+    domain: Option<String>,
+    address: Option<String>,
+    direction: Option<String>,
+) -> Result<()> {
+    let days = match (period, period.parse()) {
+        ("none" | "forever", _) => None,
+        (_, Ok(days)) => Some(days),
+        _ => bail!("write a number of days, forever or none"),
+    };
+    let new = ArchiveRetention {
+        domain: domain.map(|domain| domain.to_lowercase()),
+        address: address.map(|address| address.to_lowercase()),
+        direction: serde_json::from_value(json!(direction))?,
+        days,
+    };
+    update(session, |rules| {
+        rules.retention.retain(|old| {
+            old.domain != new.domain || old.address != new.address || old.direction != new.direction
+        });
+        if period != "none" {
+            rules.retention.push(new);
+        }
+    })
+    .await
+}
+
+/// Fetches the rules, applies `change`, stores the rules and prints them.
+async fn update(session: &CliSession, change: impl FnOnce(&mut ArchiveRules)) -> Result<()> {
+    let mut rules = session.get_as::<ArchiveRules>(PATH).await?.body;
+    change(&mut rules);
+    print(session, &session.put_as(PATH, &rules).await?)
+}
+
+fn print(session: &CliSession, rules: &ApiResponse<ArchiveRules>) -> Result<()> {
+    if session.json {
+        return session.print_object(&rules.json);
+    }
+    match rules.scopes.is_empty() {
+        true => say!("Nothing is archived."),
+        false => session.print_rows(&rules.json, &rules.scopes, None, SCOPES)?,
+    }
+    if rules.retention.is_empty() {
+        say!("\nWhat is in the archive stays for ever.");
+        return Ok(());
+    }
+    say!("");
+    session.print_rows(&rules.json, &rules.retention, None, RETENTION)
+}
