@@ -22,6 +22,7 @@ mod etrn;
 mod groups;
 mod imports;
 mod leavers;
+mod login_failures;
 mod mail;
 mod mail_rules;
 mod mapping;
@@ -31,6 +32,7 @@ mod proxy_auth;
 mod queue;
 mod recoverable_items;
 mod relay;
+mod resolve;
 mod resources;
 mod retained_mailboxes;
 mod settings;
@@ -87,6 +89,7 @@ pub use imports::{
     TableText, UserTable,
 };
 pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};
+pub use login_failures::{FailureList, FailureView};
 pub use mail::{
     Correction, DnsRecordView, DnsRecords, LogLine, LogLines, LogSearch, MailCount, MailReport,
     MessageEvent, MessageList, MessageReason, MessageSearch, SpamTrainingInput,
@@ -110,6 +113,7 @@ pub use recoverable_items::{
     RecoverableItemList, RecoverableItemView, RecoveryResultView,
 };
 pub use relay::{DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView};
+pub use resolve::{ResolutionView, StepView, TargetView};
 pub use resources::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 pub use retained_mailboxes::{RetainedMailboxPage, RetainedMailboxView, TransferTargetInput};
 pub use settings::{SettingInput, SettingView};

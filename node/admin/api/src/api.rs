@@ -90,7 +90,7 @@ pub(crate) use bootstrap::BootstrapData;
 pub(crate) use cluster::check_writable;
 #[doc(hidden)]
 pub use imports::fuzz_table;
-pub use login_failures::{FailureList, FailureView};
+pub use login_failures::newest_failures;
 pub(crate) use session::login_error;
 pub use tls::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,

@@ -20,8 +20,8 @@ pub use access::{Caller, Permission};
 #[doc(hidden)]
 pub use api::fuzz_table;
 pub use api::{
-    ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, FailureList, FailureView,
-    INTERNAL_CA_SECRET, KeyPair, OPERATIONS, Operation, SERVER_CERTIFICATE_SECRET, openapi,
+    ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
+    OPERATIONS, Operation, SERVER_CERTIFICATE_SECRET, newest_failures, openapi,
 };
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,

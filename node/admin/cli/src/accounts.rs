@@ -279,7 +279,4 @@ mod tests {
         }
         assert!(checked(&[r#"members=["8"]"#], &after).is_err());
     }
-
-    #[test]
-    fn query_values_are_encoded() {}
 }

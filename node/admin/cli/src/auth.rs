@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use hyper::Method;
-use posthouse_api_types::FindingView;
+use posthouse_api_types::{FailureList, FindingView};
 use posthouse_net::percent;
 use serde_json::Value;
 
-use super::{CliSession, sanitize::sanitized, time::format_timestamp};
+use super::{CliSession, output::sanitized, time::format_utc};
 
 #[derive(Debug, Subcommand)]
 pub enum AuthCommand {
@@ -48,8 +48,7 @@ pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<(
             if name != "last" {
                 path += &format!("&name={}", percent::encode(&name));
             }
-            let failures = session.get(&path).await?;
-            explain(session, &failures)
+            explain(session, &session.get_as(&path).await?.body)
         }
         AuthCommand::Doctor => doctor(session).await,
         AuthCommand::Proxy(command) => super::authentication::proxy(session, command).await,
@@ -98,37 +97,32 @@ fn print_finding(finding: &FindingView) {
     }
 }
 
-fn explain(session: &CliSession, failures: &Value) -> Result<()> {
-    for node in failures["silent"].as_array().into_iter().flatten() {
-        let node = sanitized(node.as_str().unwrap_or(""));
-        eprintln!("{node} does not answer: what failed there is missing.");
+fn explain(session: &CliSession, failures: &FailureList) -> Result<()> {
+    for node in &failures.silent {
+        eprintln!("{} does not answer: what failed there is missing.", sanitized(node));
     }
     if session.json {
-        return session.print_object(&failures["items"]);
+        return session.print_object(&serde_json::to_value(&failures.items)?);
     }
-    let failures = failures["items"].as_array().cloned().unwrap_or_default();
-    if failures.is_empty() {
+    if failures.items.is_empty() {
         say!("No failed sign-on is remembered.");
     }
-    for failure in failures {
-        let text = |key: &str| failure[key].as_str().unwrap_or("").escape_debug().to_string();
+    for failure in &failures.items {
         say!(
             "{}  {} {} from {} ({}) at {}",
-            format_timestamp(&failure["at"]),
-            text("service"),
-            text("mechanism"),
-            text("address"),
-            text("name"),
-            text("node")
+            format_utc(failure.at),
+            failure.service.escape_debug(),
+            failure.mechanism.escape_debug(),
+            failure.address.escape_debug(),
+            failure.name.escape_debug(),
+            failure.node.escape_debug()
         );
-        let codes = failure["codes"].as_array().into_iter().flatten();
-        let codes: Vec<_> = codes.filter_map(serde_json::Value::as_str).collect();
-        say!("  {} [{}]", text("reason"), codes.join(", "));
-        for finding in failure["findings"].as_array().into_iter().flatten() {
-            say!("  - {}", finding.as_str().unwrap_or(""));
+        say!("  {} [{}]", failure.reason.escape_debug(), failure.codes.join(", "));
+        for finding in &failure.findings {
+            say!("  - {finding}");
         }
-        for remedy in failure["remedies"].as_array().into_iter().flatten() {
-            say!("  → {}", remedy.as_str().unwrap_or(""));
+        for remedy in &failure.remedies {
+            say!("  → {remedy}");
         }
     }
     Ok(())

@@ -13,7 +13,6 @@ use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{CliSession, format_utc, output::TableColumn};
-use super::{CliSession, output::Column, time::format_timestamp};
 
 const PROXIES: &[TableColumn<ProxyView>] = &[
     ("NAME", |proxy| json!(proxy.name)),

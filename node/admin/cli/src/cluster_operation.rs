@@ -5,7 +5,7 @@ use clap::Args;
 use posthouse_api_types::{ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, OrderInput};
 
 use super::{
-    CliSession, cluster_invites::print_invite, prompt::prompt_to_continue, sanitize::sanitized,
+    CliSession, cluster_invites::print_invite, output::sanitized, prompt::prompt_to_continue,
 };
 
 /// Confirmation options.

@@ -8,7 +8,7 @@ use posthouse_api_types::{
 
 use super::{
     format_utc,
-    output::{sanitize_char, table},
+    output::{sanitized, table},
 };
 
 /// The placeholder for a value that no node reported.
@@ -39,7 +39,7 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
     push_section(&mut lines, "What comes next by itself", planned.collect());
     let warnings = status.warnings.iter().map(|text| format!("  ! {text}")).collect();
     push_section(&mut lines, "Needs attention", warnings);
-    lines.into_iter().map(|line| line.chars().map(sanitize_char).collect()).collect()
+    lines.into_iter().map(|line| sanitized(&line)).collect()
 }
 
 /// Renders the table of stores.

@@ -8,7 +8,7 @@ use posthouse_api_types::{
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{CliSession, accounts::set_fields, output::sanitize_char};
+use super::{CliSession, accounts::set_fields, output::sanitized};
 
 #[derive(Debug, Subcommand)]
 pub enum CredentialCommand {
@@ -181,7 +181,7 @@ async fn app_password(session: &CliSession, command: AppPasswordCommand) -> Resu
             let body = AppPasswordInput { name, services };
             let path = format!("users/{id}/app-passwords");
             let created = session.post_as::<NewAppPassword>(&path, &body).await?;
-            let password: String = created.password.chars().map(sanitize_char).collect();
+            let password = sanitized(&created.password);
             session.print_success(&format!("{password}\nIt is shown this once."), &created.json)
         }
         AppPasswordCommand::Revoke { user, name } => {

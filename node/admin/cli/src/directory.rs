@@ -16,8 +16,8 @@ use super::{
     CliSession,
     client::ApiResponse,
     output::TableColumn,
+    output::sanitized,
     prompt::{PasswordArguments, confirm},
-    sanitize::sanitized,
     sources::source_id,
     time::format_utc,
 };

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_api_types::{EtrnServerInput, EtrnServerView};
+use posthouse_api_types::{DomainView, EtrnServerInput, EtrnServerView};
 use serde_json::json;
 
 use super::{
@@ -92,9 +92,8 @@ async fn add(session: &CliSession, arguments: EtrnPollArguments) -> Result<()> {
 }
 
 async fn all_domains(session: &CliSession) -> Result<Vec<String>> {
-    let all = session.get("domains").await?;
-    let all = all.get("items").unwrap_or(&all).as_array().into_iter().flatten();
-    Ok(all.filter_map(|domain| domain["name"].as_str()).map(str::to_owned).collect())
+    let all = session.get_as::<Vec<DomainView>>("domains").await?.body;
+    Ok(all.into_iter().map(|domain| domain.name).collect())
 }
 
 /// Returns the server with this id or host name or, if neither is given, the only server.

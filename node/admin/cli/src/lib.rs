@@ -61,7 +61,7 @@ mod resolve;
 mod resources;
 mod retained_mailboxes;
 mod retention;
-mod sanitize;
+
 mod selfcheck;
 mod settings;
 mod setup_notice;

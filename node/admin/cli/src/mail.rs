@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use posthouse_api_types::{
-    Correction, DnsRecordView, DnsRecords, MessageEvent, MessageList, ScriptText,
+    Correction, DnsRecordView, DnsRecords, DomainView, MessageEvent, MessageList, ScriptText,
     SpamTrainingInput, UserRulesView,
 };
 use posthouse_filter::rules::SenderList;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn, sanitize::sanitized, time::format_utc};
+use super::{CliSession, output::TableColumn, output::sanitized, time::format_utc};
 
 const RECORDS: &[TableColumn<DnsRecordView>] = &[
     ("STATE", |record| json!(record.state)),
@@ -330,10 +330,11 @@ pub(super) async fn dns(session: &CliSession, domain: Option<String>) -> Result<
     let domain = match domain {
         Some(domain) => domain,
         None => {
-            let all = session.get("domains").await?;
-            let all = all.get("items").unwrap_or(&all).as_array().cloned().unwrap_or_default();
-            let primary = all.iter().find(|one| one.get("primary") == Some(&json!(true)));
-            primary.and_then(|one| one["name"].as_str()).unwrap_or_default().to_owned()
+            let all = session.get_as::<Vec<DomainView>>("domains").await?.body;
+            all.into_iter()
+                .find(|domain| domain.primary)
+                .map(|domain| domain.name)
+                .unwrap_or_default()
         }
     };
     let id = session.id("domains", &domain).await?;

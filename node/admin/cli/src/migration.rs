@@ -21,8 +21,8 @@ use self::{
     sources::{MigrationSources, SourcesWithPasswords},
 };
 use super::{
-    CliSession, accounts::set_fields, output::TableColumn, relay::SmtpServerArguments,
-    sanitize::sanitized,
+    CliSession, accounts::set_fields, output::TableColumn, output::sanitized,
+    relay::SmtpServerArguments,
 };
 
 const MIGRATION_COLUMNS: &[TableColumn<MigrationPlan>] = &[

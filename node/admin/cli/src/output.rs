@@ -5,9 +5,6 @@ use serde_json::Value;
 
 use super::CliSession;
 
-/// A table column: its heading and the JSON key of its values.
-pub(super) type Column = (&'static str, &'static str);
-
 /// A table column: its heading and a function that selects its value, such as
 /// `|user| json!(user.name)`.
 pub(super) type TableColumn<T> = (&'static str, fn(&T) -> Value);
@@ -16,31 +13,6 @@ pub(super) type TableColumn<T> = (&'static str, fn(&T) -> Value);
 const MAX_CELL_WIDTH: usize = 60;
 
 impl CliSession {
-    /// Prints a list: an array, or an object with `items`.
-    pub(super) fn print_list(&self, value: &Value, columns: &[Column]) -> Result<()> {
-        if self.json {
-            return print_json(value);
-        }
-        let empty = Vec::new();
-        let rows = value.get("items").unwrap_or(value).as_array().unwrap_or(&empty);
-        if rows.is_empty() {
-            say!("(none)");
-            return Ok(());
-        }
-        let mut table = vec![columns.iter().map(|column| column.0.to_owned()).collect::<Vec<_>>()];
-        table.extend(
-            rows.iter().map(|row| columns.iter().map(|column| cell(row, column.1)).collect()),
-        );
-        print_table(&table);
-        let shown = rows.len() as u64;
-        if let Some(total) =
-            value.get("total").and_then(Value::as_u64).filter(|total| *total > shown)
-        {
-            say!("({shown} of {total})");
-        }
-        Ok(())
-    }
-
     /// Prints `rows` as a table or, with `--json`, the `response` that they came from. `total` is
     /// the length of the whole list if the rows are one page of it.
     pub(super) fn print_rows<T>(
@@ -142,11 +114,6 @@ fn print_fields(value: &Value, indent: usize) {
     }
 }
 
-fn cell(row: &Value, key: &str) -> String {
-    let pointer = format!("/{}", key.replace('.', "/"));
-    row.pointer(&pointer).map(truncated).unwrap_or_default()
-}
-
 /// Formats a value for a table cell.
 fn truncated(value: &Value) -> String {
     let mut text = text(value);
@@ -163,10 +130,15 @@ fn text(value: &Value) -> String {
         Value::Null => String::new(),
         Value::Bool(true) => "yes".to_owned(),
         Value::Bool(false) => "no".to_owned(),
-        Value::String(text) => text.chars().map(sanitize_char).collect(),
+        Value::String(text) => sanitized(text),
         Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(", "),
         other => other.to_string(),
     }
+}
+
+/// Returns `text` with its control characters replaced.
+pub(super) fn sanitized(text: &str) -> String {
+    text.chars().map(sanitize_char).collect()
 }
 
 /// Replaces a control character with U+FFFD, so that untrusted text cannot send escape codes to the
@@ -185,10 +157,9 @@ mod tests {
     }
 
     #[test]
-    fn cells_are_selected_by_path_and_truncated() {
-        let row = serde_json::json!({"a": {"b": "x".repeat(100)}, "c": ["y", "z"]});
-        assert_eq!(cell(&row, "a.b").chars().count(), MAX_CELL_WIDTH);
-        assert_eq!(cell(&row, "c"), "y, z");
-        assert_eq!(cell(&row, "missing"), "");
+    fn long_cells_are_truncated_and_lists_are_joined() {
+        assert_eq!(truncated(&Value::from("x".repeat(100))).chars().count(), MAX_CELL_WIDTH);
+        assert_eq!(truncated(&Value::from(["y", "z"])), "y, z");
+        assert_eq!(truncated(&Value::Null), "");
     }
 }

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::{
     CliSession, format_utc,
-    output::{TableColumn, sanitize_char},
+    output::{TableColumn, sanitized},
 };
 
 const ITEMS: &[TableColumn<RecoverableItemView>] = &[
@@ -275,7 +275,7 @@ fn describe_recovery(outcome: &RecoveryResultView) -> String {
             " {left} stay in the bin, as their folder has another version by now: name another calendar or address book with --to."
         );
     }
-    message.chars().map(sanitize_char).collect()
+    sanitized(&message)
 }
 
 pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) -> Result<()> {

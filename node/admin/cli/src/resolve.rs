@@ -1,33 +1,29 @@
 //! `posthouse resolve`: where mail for an address is delivered.
 
 use anyhow::Result;
+use posthouse_api_types::ResolutionView;
 use posthouse_net::percent;
 
 use super::CliSession;
 
 pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
-    let response = session.get(&format!("resolve?address={}", percent::encode(address))).await?;
+    let path = format!("resolve?address={}", percent::encode(address));
+    let resolution = session.get_as::<ResolutionView>(&path).await?;
     if session.json {
-        return session.print_object(&response);
+        return session.print_object(&resolution.json);
     }
-    for step in response["steps"].as_array().into_iter().flatten() {
-        say!(
-            "{}: {}",
-            step["address"].as_str().unwrap_or(""),
-            step["found"].as_str().unwrap_or("")
-        );
+    for step in &resolution.steps {
+        say!("{}: {}", step.address, step.found);
     }
-    for removed in response["removed_users"].as_array().into_iter().flatten() {
-        let text = |key: &str| removed[key].as_str().unwrap_or("");
-        say!("{}: {} (posthouse kept list)", text("address"), text("why"));
+    for removed in &resolution.removed_users {
+        say!("{}: {} (posthouse kept list)", removed.address, removed.why);
     }
-    let targets: Vec<_> = response["targets"].as_array().into_iter().flatten().collect();
-    if targets.is_empty() {
+    if resolution.targets.is_empty() {
         say!("Mail for {address} is refused.");
     }
-    for target in targets {
-        let place = if target["user"].is_null() { "another server" } else { "mailbox" };
-        say!("→ {place}: {}", target["address"].as_str().unwrap_or(""));
+    for target in &resolution.targets {
+        let destination = if target.user.is_none() { "another server" } else { "mailbox" };
+        say!("→ {destination}: {}", target.address);
     }
     Ok(())
 }

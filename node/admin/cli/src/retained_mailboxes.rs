@@ -16,7 +16,7 @@ use super::{
     CliSession,
     cluster_status::format_size,
     format_utc,
-    output::{TableColumn, sanitize_char},
+    output::{TableColumn, sanitized},
     passwords::{PasswordSource, read_password, report_password},
 };
 
@@ -102,16 +102,12 @@ pub enum RetainedMailboxCommand {
     },
 }
 
-fn sanitize(text: &str) -> String {
-    text.chars().map(sanitize_char).collect()
-}
-
 async fn find(session: &CliSession, name: &str) -> Result<RetainedMailboxView> {
     let path = format!("kept-mailboxes?search={}", percent::encode(name));
     let page = session.get_as::<RetainedMailboxPage>(&path).await?.body;
     let mut all = page.items.into_iter().filter(|one| {
         let id = one.id.to_string();
-        [&id, &one.mail, &one.name].iter().any(|text| sanitize(text).eq_ignore_ascii_case(name))
+        [&id, &one.mail, &one.name].iter().any(|text| sanitized(text).eq_ignore_ascii_case(name))
     });
     match (all.next(), all.next()) {
         (Some(only), None) => Ok(only),
@@ -148,9 +144,9 @@ async fn open(
 fn format_message(message: &RetainedMessage) -> String {
     let RetainedMessageSummary { from, to, subject, .. } = &message.summary;
     let mut lines = [("From", from), ("To", to), ("Subject", subject)]
-        .map(|(header, value)| format!("{header}: {}", sanitize(value)))
+        .map(|(header, value)| format!("{header}: {}", sanitized(value)))
         .to_vec();
-    let safe = |line: &str| sanitize(&line.replace('\t', " "));
+    let safe = |line: &str| sanitized(&line.replace('\t', " "));
     lines.extend(message.attachments.iter().map(|name| format!("Attachment: {}", safe(name))));
     lines.push(String::new());
     lines.extend(message.text.lines().map(safe));
@@ -173,7 +169,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             let path = format!("kept-mailboxes/{}/give", find(session, &name).await?.id);
             let target = TransferTargetInput { mail_to: session.uuid("users", &user).await? };
             let given = session.post_as::<MailboxTransferView>(&path, &target).await?;
-            let (to, folder) = (sanitize(&given.name), sanitize(&given.folder));
+            let (to, folder) = (sanitized(&given.name), sanitized(&given.folder));
             let done = format!(
                 "{to} gets it as the folder \"{folder}\". How far it is: posthouse kept list"
             );
@@ -181,7 +177,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
         }
         RetainedMailboxCommand::Revive { name, new_name, domain, password } => {
             let mailbox = find(session, &name).await?;
-            let name = new_name.unwrap_or_else(|| sanitize(&mailbox.name));
+            let name = new_name.unwrap_or_else(|| sanitized(&mailbox.name));
             if name.is_empty() {
                 bail!("the name of its user is not known: give one with --as");
             }
@@ -200,14 +196,14 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             };
             let path = format!("kept-mailboxes/{}/user", mailbox.id);
             let created = session.post_as::<UserView>(&path, &user).await?;
-            let done = format!("{} has the mailbox.", sanitize(&created.account.mail));
+            let done = format!("{} has the mailbox.", sanitized(&created.account.mail));
             report_password(session, &done, is_generated.then_some(&password))
         }
         RetainedMailboxCommand::Erase { name, yes } => {
             let mailbox = find(session, &name).await?;
             let what = format!(
                 "The mailbox of {} with {} messages",
-                sanitize(&mailbox.mail),
+                sanitized(&mailbox.mail),
                 json!(mailbox.messages)
             );
             if !yes {

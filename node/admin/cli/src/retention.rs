@@ -12,7 +12,7 @@ use super::{
     CliSession,
     client::ApiResponse,
     format_utc,
-    output::{TableColumn, sanitize_char},
+    output::{TableColumn, sanitized},
 };
 
 const FOLDERS: &[TableColumn<ExpiryPreviewFolder>] = &[
@@ -127,8 +127,7 @@ fn describe_policy(RetentionView { set, inherited, .. }: &RetentionView) -> Stri
     .map(|(what, own, inherited)| line(what, own, inherited.or(all)))
     .to_vec();
     for name in set.folders.keys().chain(inherited.folders.keys()).collect::<BTreeSet<_>>() {
-        let what =
-            format!("{} is cleaned out after", name.chars().map(sanitize_char).collect::<String>());
+        let what = format!("{} is cleaned out after", sanitized(name));
         let days = |rules: &RetentionRules| rules.folders.get(name).copied();
         lines.push(line(&what, days(set), days(inherited)));
     }

@@ -4,6 +4,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use hyper::Request;
+use posthouse_api_types::{AccountInput, AccountView, UserInput, UserView};
 use posthouse_datadir::{
     DataDirectory, Port,
     client::{addresses, tls_client},
@@ -38,10 +39,19 @@ pub(super) async fn check(session: &CliSession, data: &Path) -> Result<()> {
     let layout = DataDirectory::existing(data)?;
     let name = format!("selfcheck-{:08x}", rand::random::<u32>());
     let password = Password::generate();
-    let body = json!({ "name": name, "display_name": "Self-check", "password": password.expose() });
-    let user = session.post("users", &body).await.context("no user can be made for the check")?;
-    let id = user["id"].as_str().context("the node's answer has no id")?.to_owned();
-    let address = user["mail"].as_str().unwrap_or_default().to_owned();
+    let input = UserInput {
+        account: AccountInput {
+            display_name: "Self-check".to_owned(),
+            ..AccountInput::named(&name)
+        },
+        password: Some(password.expose().to_owned()),
+        ..UserInput::default()
+    };
+    let user = session
+        .post_as::<UserView>("users", &input)
+        .await
+        .context("no user can be made for the check")?;
+    let AccountView { id, mail: address, .. } = user.body.account;
     let check = SelfCheck {
         ports: addresses(&layout)?,
         tls: tls_client(&layout.tls())?,

@@ -21,7 +21,7 @@ use uuid::Uuid;
 use super::{
     CliSession,
     input_file::read_toml_file,
-    output::{TableColumn, sanitize_char},
+    output::{TableColumn, sanitized},
     templates::require_template_id,
 };
 
@@ -168,7 +168,7 @@ async fn import_table(
         eprintln!("The column {} is not known and not read.", json!(column));
     }
     for note in notes {
-        eprintln!("{}", note.chars().map(sanitize_char).collect::<String>());
+        eprintln!("{}", sanitized(note));
     }
     if dry_run {
         return Ok(rows);

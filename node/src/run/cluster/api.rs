@@ -2,9 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_api::{ClusterControl, ClusterError, ClusterResult, FailureList, PeerHealth};
+use posthouse_api::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterStatus, InviteState, InviteView, MoveView, NewInvite,
+    ClusterOrder, ClusterOutcome, ClusterStatus, FailureList, InviteState, InviteView, MoveView,
+    NewInvite,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};

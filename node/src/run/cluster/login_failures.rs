@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use posthouse_api::{FailureList, FailureView};
+use posthouse_api::newest_failures;
+use posthouse_api_types::{FailureList, FailureView};
 
 use super::{Cluster, requests::NodeRequest};
 
@@ -19,7 +20,7 @@ impl Cluster {
         name: Option<&str>,
         limit: usize,
     ) -> Result<Bytes, String> {
-        let failures = FailureView::newest(&self.parts.auth, &self.config.host, name, limit);
+        let failures = newest_failures(&self.parts.auth, &self.config.host, name, limit);
         serde_json::to_vec(&failures).map(Bytes::from).map_err(|error| error.to_string())
     }
 

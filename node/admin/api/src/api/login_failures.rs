@@ -3,9 +3,10 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_types::{FailureList, FailureView};
 use posthouse_auth::{Authenticator, FailureRecord};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use crate::{HttpContext, Problem, problem::Params, validate};
 
@@ -28,63 +29,31 @@ impl Filter {
     }
 }
 
-/// A failed sign-in, as reported between nodes and to administrators.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct FailureView {
-    /// The host name of the node on which the sign-in failed.
-    node: String,
-    /// The time of the failure, in milliseconds since the Unix epoch.
-    at: u64,
-    /// The service.
-    service: String,
-    /// The client's IP address.
-    address: String,
-    /// The authentication mechanism.
-    mechanism: String,
-    /// Name or principal that was tried.
-    name: String,
-    /// The reason for the failure.
-    reason: String,
-    /// The cause codes as listed in the guide, such as `wrong-password`.
-    codes: Vec<String>,
-    /// The diagnostic findings, one sentence each.
-    findings: Vec<String>,
-    /// The suggested remedies, one sentence each.
-    remedies: Vec<String>,
+/// Returns the newest failures recorded on the node `host`, optionally only those of `name`.
+/// `limit` is capped.
+pub fn newest_failures(
+    auth: &Authenticator,
+    host: &str,
+    name: Option<&str>,
+    limit: usize,
+) -> Vec<FailureView> {
+    let records = auth.failures(name, limit.min(Filter::MAX)).into_iter();
+    records.map(|record| failure_view(record, host)).collect()
 }
 
-impl FailureView {
-    /// Returns the newest failures recorded on the node `host`, optionally only those of `name`.
-    /// `limit` is capped.
-    pub fn newest(auth: &Authenticator, host: &str, name: Option<&str>, limit: usize) -> Vec<Self> {
-        let records = auth.failures(name, limit.min(Filter::MAX)).into_iter();
-        records.map(|record| Self::from_record(record, host)).collect()
+fn failure_view(record: FailureRecord, host: &str) -> FailureView {
+    FailureView {
+        node: host.to_owned(),
+        at: record.at.0,
+        service: record.service,
+        address: record.address.to_string(),
+        mechanism: record.mechanism,
+        name: record.name,
+        reason: record.reason.to_string(),
+        codes: record.codes,
+        findings: record.findings,
+        remedies: record.remedies,
     }
-
-    fn from_record(record: FailureRecord, host: &str) -> Self {
-        Self {
-            node: host.to_owned(),
-            at: record.at.0,
-            service: record.service,
-            address: record.address.to_string(),
-            mechanism: record.mechanism,
-            name: record.name,
-            reason: record.reason.to_string(),
-            codes: record.codes,
-            findings: record.findings,
-            remedies: record.remedies,
-        }
-    }
-}
-
-/// The failed sign-ins of all nodes.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-pub struct FailureList {
-    /// The failures, newest first.
-    pub items: Vec<FailureView>,
-    /// The host names of nodes that did not report their failures, because they are unreachable or
-    /// run an older version.
-    pub silent: Vec<String>,
 }
 
 /// Returns up to `limit` failures, newest first, from this node and all others that respond
@@ -95,7 +64,7 @@ pub(crate) async fn from_all_nodes(
     limit: usize,
 ) -> FailureList {
     let mut all = context.cluster.failures(name.map(str::to_owned), limit).await;
-    all.items.extend(FailureView::newest(&context.auth, &context.host, name, limit));
+    all.items.extend(newest_failures(&context.auth, &context.host, name, limit));
     all.items.sort_by_key(|failure| Reverse(failure.at));
     all.items.truncate(limit);
     all

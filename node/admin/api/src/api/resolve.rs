@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_api_types::DeadTarget;
+use posthouse_api_types::{ResolutionView, StepView, TargetView};
 use posthouse_directory::DeliveryTarget;
 use posthouse_retention::retained::FormerAddresses;
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use uuid::Uuid;
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use super::aliases::dead_target;
 use crate::{Caller, HttpContext, Problem, problem::Params, validate};
@@ -19,43 +18,6 @@ use crate::{Caller, HttpContext, Problem, problem::Params, validate};
 pub(crate) struct ResolveParams {
     /// Any address.
     address: String,
-}
-
-/// Where mail for an address goes, and why.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ResolutionView {
-    /// The address.
-    address: String,
-    /// Whether the domain is local.
-    local_domain: bool,
-    /// Whether mail for the address would be accepted.
-    accepted: bool,
-    /// The final delivery targets.
-    targets: Vec<TargetView>,
-    /// The resolution steps, in order.
-    steps: Vec<StepView>,
-    /// The limit that ended the resolution, if one did.
-    limit: Option<String>,
-    /// The addresses encountered that belonged to removed users with retained mailboxes.
-    removed_users: Vec<DeadTarget>,
-}
-
-/// One target.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct TargetView {
-    /// The primary address of the mailbox, or the external address.
-    address: String,
-    /// The user ID, for a local mailbox.
-    user: Option<Uuid>,
-}
-
-/// One step.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct StepView {
-    /// The address that was looked up.
-    address: String,
-    /// The result of the lookup.
-    found: String,
 }
 
 /// Shows step by step where mail for an address is delivered.

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::login_failures::{self, FailureView};
+use super::login_failures;
 use crate::{Caller, HttpContext, Input, Problem, access};
 
 /// A sign-in request.

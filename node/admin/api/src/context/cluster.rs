@@ -4,13 +4,12 @@
 use std::time::Duration;
 
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, InviteView, MoveView, NewInvite,
+    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, FailureList, InviteView, MoveView,
+    NewInvite,
 };
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
 use uuid::Uuid;
-
-use crate::api::FailureList;
 
 /// The reason why a cluster operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::CliSession;
-use crate::sanitize::sanitized;
+use crate::output::sanitized;
 
 pub(super) async fn read(file: &Path) -> Result<ExportVerification> {
     let opened =

@@ -18,8 +18,8 @@ use super::{
     restore_jobs::{self, RestoreJobCommand, print_report, print_result, start, wait_until_idle},
 };
 use crate::{
-    CliSession, client::ApiResponse, format_utc, output::TableColumn, prompt::confirm,
-    sanitize::sanitized,
+    CliSession, client::ApiResponse, format_utc, output::TableColumn, output::sanitized,
+    prompt::confirm,
 };
 
 const MAILBOXES: &[TableColumn<SavedMailboxView>] = &[

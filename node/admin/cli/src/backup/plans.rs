@@ -17,7 +17,7 @@ use crate::{
     CliSession,
     backup_target::{self, TargetSecret},
     format_utc,
-    sanitize::sanitized,
+    output::sanitized,
 };
 
 const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];

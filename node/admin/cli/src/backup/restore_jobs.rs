@@ -13,9 +13,7 @@ use posthouse_net::percent;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use crate::{
-    CliSession, client::ApiResponse, format_utc, output::TableColumn, sanitize::sanitized,
-};
+use crate::{CliSession, client::ApiResponse, format_utc, output::TableColumn, output::sanitized};
 
 const FOLDER_COLUMNS: &[TableColumn<PreviewLine>] = &[
     ("MAILBOX", |line| json!(line.address)),

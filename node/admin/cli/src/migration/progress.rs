@@ -13,7 +13,7 @@ use posthouse_migration::{
 };
 use serde_json::json;
 
-use crate::{CliSession, client::ApiResponse, output::TableColumn, sanitize::sanitized};
+use crate::{CliSession, client::ApiResponse, output::TableColumn, output::sanitized};
 
 const USER_COLUMNS: &[TableColumn<MigrationUserView>] = &[
     ("USER", |user| json!(user.address)),

@@ -1,0 +1,44 @@
+//! The resolution of an address.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use crate::aliases::DeadTarget;
+
+/// Where mail for an address goes, and why.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ResolutionView {
+    /// The address.
+    pub address: String,
+    /// Whether the domain is local.
+    pub local_domain: bool,
+    /// Whether mail for the address would be accepted.
+    pub accepted: bool,
+    /// The final delivery targets.
+    pub targets: Vec<TargetView>,
+    /// The resolution steps, in order.
+    pub steps: Vec<StepView>,
+    /// The limit that ended the resolution, if one did.
+    pub limit: Option<String>,
+    /// The addresses encountered that belonged to removed users with retained mailboxes.
+    pub removed_users: Vec<DeadTarget>,
+}
+
+/// One target.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TargetView {
+    /// The primary address of the mailbox, or the external address.
+    pub address: String,
+    /// The user ID, for a local mailbox.
+    pub user: Option<Uuid>,
+}
+
+/// One step.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct StepView {
+    /// The address that was looked up.
+    pub address: String,
+    /// The result of the lookup.
+    pub found: String,
+}
