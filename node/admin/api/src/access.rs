@@ -17,7 +17,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
-use crate::{HttpContext, Problem, api, csrf};
+use crate::{HttpContext, Operation, Problem, api, csrf};
 
 /// The name of the session cookie. The `__Host-` prefix makes browsers require `Secure`, `Path=/`
 /// and no `Domain`.
@@ -171,8 +171,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     }
 }
 
-/// Authenticates and authorises a request before its handler runs. An operation that is not in the
-/// table is rejected.
+/// Authenticates and authorises a request before its handler runs. An operation that is not
+/// declared is rejected.
 pub(crate) async fn enforce(
     State(context): State<Arc<HttpContext>>,
     request: Request,
@@ -195,13 +195,15 @@ pub(crate) async fn enforce(
 
 async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Caller>, Problem> {
     let path = request.extensions.get::<MatchedPath>().map(MatchedPath::as_str);
-    let permission = path.and_then(|path| api::need(&request.method, path)).ok_or_else(|| {
-        Problem::new(
-            StatusCode::METHOD_NOT_ALLOWED,
-            "no_such_operation",
-            "there is no such operation",
-        )
-    })?;
+    let operation =
+        path.and_then(|path| Operation::find(&request.method, path)).ok_or_else(|| {
+            Problem::new(
+                StatusCode::METHOD_NOT_ALLOWED,
+                "no_such_operation",
+                "there is no such operation",
+            )
+        })?;
+    let permission = operation.need;
     // Check the origin before any password, because browsers resend Basic credentials on requests
     // that other sites trigger.
     if credentials(request, "bearer").is_none() {
@@ -228,7 +230,7 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         return Err(Problem::forbidden("an application password changes nothing here")
             .remedy("Use the password of the account."));
     }
-    if path.is_some_and(|path| api::changes_settings(&request.method, path)) {
+    if !request.method.is_safe() && !operation.without_quorum {
         api::check_writable(context)?;
     }
     // The web UI sends read requests in the background, so only changes count as user activity.

@@ -1,7 +1,7 @@
 //! The admin API, which the web UI and the command line use.
 //!
-//! The API is declared in one table, [`OPERATIONS`], from which the routes, the access checks and
-//! the OpenAPI document are derived. [`router`] combines it with the web UI and the monitoring
+//! Each handler declares its [`Operation`] in one attribute, from which the route, the access check
+//! and the OpenAPI description are derived. [`router`] combines them with the web UI and the monitoring
 //! endpoints, and [`with_web_ui`] gives another API (the set-up API) the same web UI, headers and
 //! limits. [`with_jmap`] is here because webmail authenticates with the API's session cookie.
 #![forbid(unsafe_code)]
@@ -12,6 +12,8 @@ mod context;
 mod csrf;
 mod health;
 mod jmap;
+mod openapi;
+mod operation;
 mod problem;
 mod validate;
 mod web_ui;
@@ -21,7 +23,7 @@ pub use access::{Caller, Permission};
 pub use api::fuzz_table;
 pub use api::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
-    OPERATIONS, Operation, SERVER_CERTIFICATE_SECRET, newest_failures, openapi,
+    SERVER_CERTIFICATE_SECRET, newest_failures,
 };
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,
@@ -29,6 +31,8 @@ pub use context::{
     SourceControl, UnboundPort, UpdateControl,
 };
 pub use jmap::with_jmap;
+pub use openapi::openapi;
+pub use operation::{Operation, operations};
 pub use problem::{Input, Problem};
 pub use web_ui::with_web_ui;
 

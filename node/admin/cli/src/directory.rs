@@ -15,8 +15,7 @@ use uuid::Uuid;
 use super::{
     CliSession,
     client::ApiResponse,
-    output::TableColumn,
-    output::sanitized,
+    output::{TableColumn, sanitized},
     prompt::{PasswordArguments, confirm},
     sources::source_id,
     time::format_utc,

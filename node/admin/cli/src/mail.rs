@@ -13,7 +13,11 @@ use posthouse_filter::rules::SenderList;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn, output::sanitized, time::format_utc};
+use super::{
+    CliSession,
+    output::{TableColumn, sanitized},
+    time::format_utc,
+};
 
 const RECORDS: &[TableColumn<DnsRecordView>] = &[
     ("STATE", |record| json!(record.state)),

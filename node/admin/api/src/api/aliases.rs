@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{AliasInput, AliasPage, AliasView, DeadTarget};
 use posthouse_directory::{Account, AccountKind, AliasInfo, DomainId};
 use posthouse_retention::retained::FormerAddresses;
@@ -107,9 +108,8 @@ pub(super) fn is_restricted_list_in_other_domain(
 }
 
 /// Lists aliases.
-#[utoipa::path(get, path = "/aliases", tag = "aliases", params(Page),
-    responses((status = 200, body = AliasPage)))]
-pub(crate) async fn list_aliases(
+#[operation(GET "/aliases", SeeAccounts, tag = "aliases")]
+async fn list_aliases(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
@@ -121,9 +121,8 @@ pub(crate) async fn list_aliases(
 }
 
 /// Returns an alias.
-#[utoipa::path(get, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
-    responses((status = 200, body = AliasView)))]
-pub(crate) async fn get_alias(
+#[operation(GET "/aliases/{id}", SeeAccounts, tag = "aliases")]
+async fn get_alias(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -133,9 +132,9 @@ pub(crate) async fn get_alias(
 }
 
 /// Creates an alias.
-#[utoipa::path(post, path = "/aliases", tag = "aliases", request_body = AliasInput,
+#[operation(POST "/aliases", ChangeAccounts, tag = "aliases",
     responses((status = 201, body = AliasView)))]
-pub(crate) async fn create_alias(
+async fn create_alias(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<AliasInput>,
@@ -148,9 +147,8 @@ pub(crate) async fn create_alias(
 }
 
 /// Updates an alias.
-#[utoipa::path(put, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
-    request_body = AliasInput, responses((status = 200, body = AliasView)))]
-pub(crate) async fn update_alias(
+#[operation(PUT "/aliases/{id}", ChangeAccounts, tag = "aliases")]
+async fn update_alias(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -164,9 +162,9 @@ pub(crate) async fn update_alias(
 }
 
 /// Removes an alias.
-#[utoipa::path(delete, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
+#[operation(DELETE "/aliases/{id}", ChangeAccounts, tag = "aliases",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_alias(
+async fn remove_alias(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

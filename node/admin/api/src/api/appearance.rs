@@ -3,6 +3,7 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{AppearanceForm, AppearanceLink};
 use posthouse_directory::{Appearance, BrandingLink, DomainId, Rights, UserPermissions, name};
 use uuid::Uuid;
@@ -206,17 +207,14 @@ async fn set(
 }
 
 /// Returns the global appearance settings, which domains inherit.
-#[utoipa::path(get, path = "/appearance", tag = "appearance", responses((status = 200, body = AppearanceForm)))]
-pub(crate) async fn get_appearance(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<AppearanceForm> {
+#[operation(GET "/appearance", SeeAccounts, tag = "appearance")]
+async fn get_appearance(State(context): State<Arc<HttpContext>>) -> Json<AppearanceForm> {
     Json(context.directory.configured_appearance(None).into())
 }
 
 /// Replaces the global appearance settings, which domains inherit.
-#[utoipa::path(put, path = "/appearance", tag = "appearance", request_body = AppearanceForm,
-    responses((status = 200, body = AppearanceForm)))]
-pub(crate) async fn put_appearance(
+#[operation(PUT "/appearance", Full, tag = "appearance")]
+async fn put_appearance(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(form): Input<AppearanceForm>,
@@ -225,9 +223,8 @@ pub(crate) async fn put_appearance(
 }
 
 /// Returns the appearance settings of a domain.
-#[utoipa::path(get, path = "/domains/{id}/appearance", tag = "appearance", params(("id" = Uuid, Path)),
-    responses((status = 200, body = AppearanceForm)))]
-pub(crate) async fn get_domain_appearance(
+#[operation(GET "/domains/{id}/appearance", SeeAccounts, tag = "appearance")]
+async fn get_domain_appearance(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -237,9 +234,8 @@ pub(crate) async fn get_domain_appearance(
 }
 
 /// Replaces the appearance settings of a domain.
-#[utoipa::path(put, path = "/domains/{id}/appearance", tag = "appearance", params(("id" = Uuid, Path)),
-    request_body = AppearanceForm, responses((status = 200, body = AppearanceForm)))]
-pub(crate) async fn put_domain_appearance(
+#[operation(PUT "/domains/{id}/appearance", ChangeAccounts, tag = "appearance")]
+async fn put_domain_appearance(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

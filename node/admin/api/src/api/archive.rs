@@ -4,9 +4,13 @@
 mod rules;
 mod search;
 
+use rules::{domain_id, domain_name};
+pub(crate) use search::authorize_search;
+
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
 use posthouse_archive::{
     Archive, ArchiveError, Hold, Seal, SealState, SearchRight, VerificationReport, format_time,
@@ -23,8 +27,6 @@ use crate::{
     problem::{Params, PathParams},
     validate,
 };
-pub(crate) use rules::*;
-pub(crate) use search::*;
 
 fn archive(context: &HttpContext) -> Archive {
     let (directory, stores) = (context.directory.clone(), context.stores.clone());
@@ -50,8 +52,8 @@ impl From<ArchiveError> for Problem {
 }
 
 /// Lists the archive volumes, newest first.
-#[utoipa::path(get, path = "/archive/volumes", tag = "archive", responses((status = 200, body = [ArchiveVolume])))]
-pub(crate) async fn list_volumes(
+#[operation(GET "/archive/volumes", Read, tag = "archive")]
+async fn list_volumes(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<Vec<ArchiveVolume>>, Problem> {
     let sealed = SealState::volumes(&context.directory);
@@ -91,9 +93,9 @@ pub(crate) struct VerifyParams {
 }
 
 /// Verifies part of a volume: first its hash chain and seals, then its messages.
-#[utoipa::path(get, path = "/archive/volumes/{id}/check", tag = "archive", params(("id" = String, Path), VerifyParams),
-    responses((status = 200, body = VerificationReport)))]
-pub(crate) async fn check_volume(
+#[operation(GET "/archive/volumes/{id}/check", Read, tag = "archive",
+    params(("id" = String, Path), VerifyParams))]
+async fn check_volume(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
     Params(part): Params<VerifyParams>,
@@ -131,16 +133,16 @@ fn address(text: &str) -> Result<String, Problem> {
 }
 
 /// Lists the holds.
-#[utoipa::path(get, path = "/archive/holds", tag = "archive", responses((status = 200, body = [HoldView])))]
-pub(crate) async fn list_holds(State(context): State<Arc<HttpContext>>) -> Json<Vec<HoldView>> {
+#[operation(GET "/archive/holds", Read, tag = "archive")]
+async fn list_holds(State(context): State<Arc<HttpContext>>) -> Json<Vec<HoldView>> {
     Json(posthouse_archive::holds(&context.directory).into_iter().map(hold_view).collect())
 }
 
 /// Places a hold. Mail that it covers is not erased by archive retention, by retention policies or
 /// from recoverable items.
-#[utoipa::path(post, path = "/archive/holds", tag = "archive", request_body = HoldInput,
+#[operation(POST "/archive/holds", Full, tag = "archive",
     responses((status = 201, body = HoldView)))]
-pub(crate) async fn place_hold(
+async fn place_hold(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<HoldInput>,
@@ -176,9 +178,9 @@ pub(crate) async fn place_hold(
 }
 
 /// Lifts a hold. Mail whose retention period has expired is erased within hours.
-#[utoipa::path(delete, path = "/archive/holds/{id}", tag = "archive", params(("id" = Uuid, Path)),
+#[operation(DELETE "/archive/holds/{id}", Full, tag = "archive",
     responses((status = 204, description = "Lifted")))]
-pub(crate) async fn lift_hold(
+async fn lift_hold(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -206,18 +208,15 @@ fn find_user(context: &HttpContext, field: &str, name: &str) -> Result<AccountId
 }
 
 /// Lists the users who may search the archive.
-#[utoipa::path(get, path = "/archive/searchers", tag = "archive", responses((status = 200, body = [SearcherView])))]
-pub(crate) async fn list_searchers(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<Vec<SearcherView>> {
+#[operation(GET "/archive/searchers", Read, tag = "archive")]
+async fn list_searchers(State(context): State<Arc<HttpContext>>) -> Json<Vec<SearcherView>> {
     let all = SearchRight::all(&context.directory).into_iter();
     Json(all.filter_map(|(id, right)| searcher_view(&context, id, right)).collect())
 }
 
 /// Lets a user search, read and export the archive.
-#[utoipa::path(post, path = "/archive/searchers", tag = "archive", request_body = SearcherInput,
-    responses((status = 200, body = SearcherView)))]
-pub(crate) async fn grant_search(
+#[operation(POST "/archive/searchers", Full, tag = "archive")]
+async fn grant_search(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<SearcherInput>,
@@ -236,9 +235,9 @@ pub(crate) async fn grant_search(
 }
 
 /// Revokes a user's right to search the archive.
-#[utoipa::path(delete, path = "/archive/searchers/{id}", tag = "archive", params(("id" = Uuid, Path)),
+#[operation(DELETE "/archive/searchers/{id}", Full, tag = "archive",
     responses((status = 204, description = "Taken back")))]
-pub(crate) async fn revoke_search(
+async fn revoke_search(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

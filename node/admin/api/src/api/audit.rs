@@ -3,6 +3,7 @@
 use std::{cell::RefCell, collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::AuditLine;
 use posthouse_directory::{Actor, AuditEntry};
 use serde::Deserialize;
@@ -33,9 +34,8 @@ impl AuditPage {
 }
 
 /// Lists audit log entries, newest first.
-#[utoipa::path(get, path = "/audit", tag = "audit", params(AuditPage),
-    responses((status = 200, body = Vec<AuditLine>)))]
-pub(crate) async fn list_audit(
+#[operation(GET "/audit", Read, tag = "audit")]
+async fn list_audit(
     State(context): State<Arc<HttpContext>>,
     Params(page): Params<AuditPage>,
 ) -> Result<Json<Vec<AuditLine>>, Problem> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{BackupPlans, RestorePoints};
 use posthouse_backup::{BackupError, BackupJob, PlanInput, PlanView};
 use posthouse_remote_storage::StorageErrorKind;
@@ -52,18 +53,16 @@ impl From<BackupError> for Problem {
 }
 
 /// Lists the backup plans with their latest results.
-#[utoipa::path(get, path = "/backup-plans", tag = "backups", responses((status = 200, body = BackupPlans)))]
-pub(crate) async fn list_backup_plans(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<BackupPlans> {
+#[operation(GET "/backup-plans", Read, tag = "backups")]
+async fn list_backup_plans(State(context): State<Arc<HttpContext>>) -> Json<BackupPlans> {
     Json(BackupPlans { items: context.plans().list() })
 }
 
 /// Creates a backup plan and tests its backup target. If the target already contains backups, the
 /// passphrase must match theirs, and they can then be restored.
-#[utoipa::path(post, path = "/backup-plans", tag = "backups", request_body = PlanInput,
+#[operation(POST "/backup-plans", Full, tag = "backups",
     responses((status = 201, body = PlanView)))]
-pub(crate) async fn create_backup_plan(
+async fn create_backup_plan(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<PlanInput>,
@@ -72,9 +71,9 @@ pub(crate) async fn create_backup_plan(
 }
 
 /// Returns a backup plan and its current activity.
-#[utoipa::path(get, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
+#[operation(GET "/backup-plans/{id}", Read, tag = "backups",
     responses((status = 200, body = PlanView)))]
-pub(crate) async fn get_backup_plan(
+async fn get_backup_plan(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> JsonResult<PlanView> {
@@ -82,9 +81,9 @@ pub(crate) async fn get_backup_plan(
 }
 
 /// Updates a backup plan. Pausing the plan or changing its backup target stops its running job.
-#[utoipa::path(put, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
-    request_body = PlanInput, responses((status = 200, body = PlanView)))]
-pub(crate) async fn change_backup_plan(
+#[operation(PUT "/backup-plans/{id}", Full, tag = "backups",
+    responses((status = 200, body = PlanView)))]
+async fn change_backup_plan(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -95,9 +94,8 @@ pub(crate) async fn change_backup_plan(
 
 /// Removes a backup plan. Its backups stay on the backup target and can be opened with the
 /// passphrase.
-#[utoipa::path(delete, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
-    responses((status = 204)))]
-pub(crate) async fn remove_backup_plan(
+#[operation(DELETE "/backup-plans/{id}", Full, tag = "backups", responses((status = 204)))]
+async fn remove_backup_plan(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -107,9 +105,9 @@ pub(crate) async fn remove_backup_plan(
 }
 
 /// Requests a backup now. The backup has finished when the plan's `asked` field stops listing it.
-#[utoipa::path(post, path = "/backup-plans/{id}/runs", tag = "backups", params(("id" = Uuid, Path)),
+#[operation(POST "/backup-plans/{id}/runs", Full, tag = "backups",
     responses((status = 200, body = PlanView)))]
-pub(crate) async fn run_backup_plan(
+async fn run_backup_plan(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -119,9 +117,9 @@ pub(crate) async fn run_backup_plan(
 
 /// Requests a restore test, which restores and verifies the newest restore point. The test has
 /// finished when the plan's `asked` field stops listing it.
-#[utoipa::path(post, path = "/backup-plans/{id}/rehearsals", operation_id = "rehearse_backup_plan", tag = "backups", params(("id" = Uuid, Path)),
-    responses((status = 200, body = PlanView)))]
-pub(crate) async fn run_restore_test(
+#[operation(POST "/backup-plans/{id}/rehearsals", Full, operation_id = "rehearse_backup_plan",
+    tag = "backups", responses((status = 200, body = PlanView)))]
+async fn run_restore_test(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -130,9 +128,9 @@ pub(crate) async fn run_restore_test(
 }
 
 /// Makes this cluster the one that writes to the backup target, in place of the previous cluster.
-#[utoipa::path(post, path = "/backup-plans/{id}/take-over", tag = "backups", params(("id" = Uuid, Path)),
+#[operation(POST "/backup-plans/{id}/take-over", Full, tag = "backups",
     responses((status = 200, body = PlanView)))]
-pub(crate) async fn take_backup_plan_over(
+async fn take_backup_plan_over(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -141,9 +139,9 @@ pub(crate) async fn take_backup_plan_over(
 }
 
 /// Lists the restore points on a plan's backup target.
-#[utoipa::path(get, path = "/backup-plans/{id}/points", tag = "backups", params(("id" = Uuid, Path)),
+#[operation(GET "/backup-plans/{id}/points", Read, tag = "backups",
     responses((status = 200, body = RestorePoints)))]
-pub(crate) async fn list_restore_points(
+async fn list_restore_points(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> JsonResult<RestorePoints> {

@@ -9,6 +9,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_api_types::{BackupInput, LastBackup, ReadyBackup};
 use posthouse_mime::utc;
 use serde::Serialize;
@@ -26,15 +27,14 @@ pub(crate) struct BackupStatus {
 }
 
 /// Returns the time and contents of the last backup.
-#[utoipa::path(get, path = "/backups", tag = "backups", responses((status = 200, body = BackupStatus)))]
-pub(crate) async fn backup_status(State(context): State<Arc<HttpContext>>) -> Json<BackupStatus> {
+#[operation(GET "/backups", Read, tag = "backups")]
+async fn backup_status(State(context): State<Arc<HttpContext>>) -> Json<BackupStatus> {
     Json(BackupStatus { last: context.backups.control.last() })
 }
 
 /// Requests a backup of the whole domain.
-#[utoipa::path(post, path = "/backups", tag = "backups", request_body = BackupInput,
-    responses((status = 201, body = ReadyBackup)))]
-pub(crate) async fn prepare_backup(
+#[operation(POST "/backups", Full, tag = "backups", responses((status = 201, body = ReadyBackup)))]
+async fn prepare_backup(
     State(context): State<Arc<HttpContext>>,
     Input(input): Input<BackupInput>,
 ) -> Result<(StatusCode, Json<ReadyBackup>), Problem> {
@@ -57,9 +57,9 @@ pub(crate) async fn prepare_backup(
 
 /// Downloads a requested backup, which is generated as it is streamed. An interrupted download has
 /// no end marker and is reported as incomplete when it is inspected.
-#[utoipa::path(get, path = "/backups/{id}", tag = "backups", params(("id" = Uuid, Path)),
+#[operation(GET "/backups/{id}", Full, tag = "backups",
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
-pub(crate) async fn take_backup(
+async fn take_backup(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -7,6 +7,7 @@ use axum::{
     extract::State,
     http::{HeaderMap, Uri},
 };
+use posthouse_api_macros::operation;
 use posthouse_api_types::logo_url;
 use posthouse_auth::DeviceKind;
 use posthouse_directory::{Appearance, Preferences, key};
@@ -98,8 +99,8 @@ fn appearance_json(
 
 /// Returns the initial data of the web UI. The UI requests it after signing in, and when it was
 /// opened by a link on another site, because such a request carries no cookie.
-#[utoipa::path(get, path = "/start", tag = "session", responses((status = 200, body = BootstrapData)))]
-pub(crate) async fn start(
+#[operation(GET "/start", Anonymous, tag = "session")]
+async fn start(
     State(context): State<Arc<HttpContext>>,
     caller: Option<Extension<Caller>>,
     peer: Peer,

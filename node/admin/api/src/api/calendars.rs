@@ -8,13 +8,10 @@ pub(super) mod naming;
 mod publication;
 mod url;
 
-pub(crate) use export::*;
-pub(crate) use import::*;
-pub(crate) use publication::*;
-
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{CalendarInput, CalendarList, CalendarView, OthersCalendarView};
 use posthouse_directory::{ShareAccess, new_id};
 use posthouse_store::{
@@ -30,7 +27,7 @@ use self::{
 };
 use super::{
     accounts,
-    sharing::{colleague_view, mailbox_access::MailboxAccess, shares},
+    sharing::{mailbox_access::MailboxAccess, shares::{colleague_view, shares}},
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
@@ -150,9 +147,8 @@ async fn remove(
 }
 
 /// Lists the caller's own and shared calendars, task lists, notebooks and address books.
-#[utoipa::path(get, path = "/session/calendars", tag = "session",
-    responses((status = 200, body = CalendarList)))]
-pub(crate) async fn own_calendars(
+#[operation(GET "/session/calendars", Authenticated, tag = "session")]
+async fn own_calendars(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<CalendarList>, Problem> {
@@ -160,9 +156,9 @@ pub(crate) async fn own_calendars(
 }
 
 /// Creates a calendar, task list, notebook or address book for the caller.
-#[utoipa::path(post, path = "/session/calendars", tag = "session", request_body = CalendarInput,
+#[operation(POST "/session/calendars", Authenticated, tag = "session",
     responses((status = 201, body = CalendarView)))]
-pub(crate) async fn make_own_calendar(
+async fn make_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<CalendarInput>,
@@ -171,10 +167,8 @@ pub(crate) async fn make_own_calendar(
 }
 
 /// Renames one of the caller's calendars or address books.
-#[utoipa::path(put, path = "/session/calendars/{calendar}", tag = "session",
-    params(("calendar" = u64, Path)), request_body = CalendarName,
-    responses((status = 200, body = CalendarView)))]
-pub(crate) async fn rename_own_calendar(
+#[operation(PUT "/session/calendars/{calendar}", Authenticated, tag = "session")]
+async fn rename_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
@@ -184,9 +178,9 @@ pub(crate) async fn rename_own_calendar(
 }
 
 /// Removes one of the caller's calendars or address books with all its contents.
-#[utoipa::path(delete, path = "/session/calendars/{calendar}", tag = "session",
-    params(("calendar" = u64, Path)), responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_own_calendar(
+#[operation(DELETE "/session/calendars/{calendar}", Authenticated, tag = "session",
+    responses((status = 204, description = "Removed")))]
+async fn remove_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
@@ -196,9 +190,8 @@ pub(crate) async fn remove_own_calendar(
 
 /// Lists a user's own and shared calendars, task lists, notebooks and address books, without their
 /// contents.
-#[utoipa::path(get, path = "/users/{id}/calendars", tag = "users", params(("id" = Uuid, Path)),
-    responses((status = 200, body = CalendarList)))]
-pub(crate) async fn user_calendars(
+#[operation(GET "/users/{id}/calendars", SeeAccounts, tag = "users")]
+async fn user_calendars(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -208,9 +201,9 @@ pub(crate) async fn user_calendars(
 }
 
 /// Creates a calendar, task list, notebook or address book for a user.
-#[utoipa::path(post, path = "/users/{id}/calendars", tag = "users", params(("id" = Uuid, Path)),
-    request_body = CalendarInput, responses((status = 201, body = CalendarView)))]
-pub(crate) async fn make_user_calendar(
+#[operation(POST "/users/{id}/calendars", ChangeAccounts, tag = "users",
+    responses((status = 201, body = CalendarView)))]
+async fn make_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -220,10 +213,8 @@ pub(crate) async fn make_user_calendar(
 }
 
 /// Renames a user's calendar or address book.
-#[utoipa::path(put, path = "/users/{id}/calendars/{calendar}", tag = "users",
-    params(("id" = Uuid, Path), ("calendar" = u64, Path)), request_body = CalendarName,
-    responses((status = 200, body = CalendarView)))]
-pub(crate) async fn rename_user_calendar(
+#[operation(PUT "/users/{id}/calendars/{calendar}", ChangeAccounts, tag = "users")]
+async fn rename_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, calendar)): PathParams<(Uuid, u64)>,
@@ -233,10 +224,9 @@ pub(crate) async fn rename_user_calendar(
 }
 
 /// Removes a user's calendar or address book with all its contents.
-#[utoipa::path(delete, path = "/users/{id}/calendars/{calendar}", tag = "users",
-    params(("id" = Uuid, Path), ("calendar" = u64, Path)),
+#[operation(DELETE "/users/{id}/calendars/{calendar}", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_user_calendar(
+async fn remove_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, calendar)): PathParams<(Uuid, u64)>,

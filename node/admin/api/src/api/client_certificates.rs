@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AuthorityInput, CertificateInput, CertificateView, ClientCertificates, TrustedAuthorityView,
     UserCertificate,
@@ -38,9 +39,8 @@ pub(crate) struct CertificateParams {
 }
 
 /// Lists the certificates that are registered for a user.
-#[utoipa::path(get, path = "/users/{id}/certificates", tag = "sign-on", params(("id" = Uuid, Path)),
-    responses((status = 200, body = [CertificateView])))]
-pub(crate) async fn list_certificates(
+#[operation(GET "/users/{id}/certificates", SeeAccounts, tag = "sign-on")]
+async fn list_certificates(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -51,9 +51,9 @@ pub(crate) async fn list_certificates(
 }
 
 /// Registers a client certificate. Anyone who has its private key can then sign in as the user.
-#[utoipa::path(post, path = "/users/{id}/certificates", tag = "sign-on", params(("id" = Uuid, Path)),
-    request_body = CertificateInput, responses((status = 204, description = "Registered")))]
-pub(crate) async fn register_certificate(
+#[operation(POST "/users/{id}/certificates", ChangeAccounts, tag = "sign-on",
+    responses((status = 204, description = "Registered")))]
+async fn register_certificate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -68,9 +68,9 @@ pub(crate) async fn register_certificate(
 }
 
 /// Removes a user's client certificate and ends the sessions that were started with it.
-#[utoipa::path(delete, path = "/users/{id}/certificates", tag = "sign-on",
-    params(("id" = Uuid, Path), CertificateParams), responses((status = 204, description = "Taken back")))]
-pub(crate) async fn remove_certificate(
+#[operation(DELETE "/users/{id}/certificates", ChangeAccounts, tag = "sign-on",
+    responses((status = 204, description = "Taken back")))]
+async fn remove_certificate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -125,9 +125,8 @@ fn is_requested(context: &HttpContext) -> bool {
 }
 
 /// Lists the caller's client certificates.
-#[utoipa::path(get, path = "/session/certificates", tag = "sign-on",
-    responses((status = 200, body = OwnCertificates)))]
-pub(crate) async fn own_certificates(
+#[operation(GET "/session/certificates", Authenticated, tag = "sign-on")]
+async fn own_certificates(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<OwnCertificates>, Problem> {
@@ -138,9 +137,9 @@ pub(crate) async fn own_certificates(
 
 /// Registers a client certificate that names the caller. The password and any second-factor code
 /// are required, so that an unattended browser is not sufficient.
-#[utoipa::path(post, path = "/session/certificates", tag = "sign-on",
-    request_body = OwnCertificateInput, responses((status = 204, description = "Registered")))]
-pub(crate) async fn register_own_certificate(
+#[operation(POST "/session/certificates", Authenticated, tag = "sign-on",
+    responses((status = 204, description = "Registered")))]
+async fn register_own_certificate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -161,9 +160,9 @@ pub(crate) async fn register_own_certificate(
 }
 
 /// Removes one of the caller's client certificates and ends the sessions that were started with it.
-#[utoipa::path(delete, path = "/session/certificates", tag = "sign-on", params(CertificateParams),
+#[operation(DELETE "/session/certificates", Authenticated, tag = "sign-on",
     responses((status = 204, description = "Taken back")))]
-pub(crate) async fn remove_own_certificate(
+async fn remove_own_certificate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<CertificateParams>,
@@ -184,11 +183,8 @@ pub(crate) struct CaParams {
 const MAX_LISTED: usize = 200;
 
 /// Lists the trusted CAs and the client certificates registered for users.
-#[utoipa::path(get, path = "/client-certificates", tag = "sign-on",
-    responses((status = 200, body = ClientCertificates)))]
-pub(crate) async fn client_certificates(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<ClientCertificates> {
+#[operation(GET "/client-certificates", Read, tag = "sign-on")]
+async fn client_certificates(State(context): State<Arc<HttpContext>>) -> Json<ClientCertificates> {
     let authority = |one: TrustedCa| {
         let TrustedCa { subject, fingerprint, not_after } = one;
         TrustedAuthorityView { subject, fingerprint, ends: not_after }
@@ -211,9 +207,9 @@ pub(crate) async fn client_certificates(
 }
 
 /// Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
-#[utoipa::path(post, path = "/client-certificates/authorities", tag = "sign-on",
-    request_body = AuthorityInput, responses((status = 204, description = "Believed")))]
-pub(crate) async fn trust_authority(
+#[operation(POST "/client-certificates/authorities", Full, tag = "sign-on",
+    responses((status = 204, description = "Believed")))]
+async fn trust_authority(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<AuthorityInput>,
@@ -223,9 +219,9 @@ pub(crate) async fn trust_authority(
 }
 
 /// Stops trusting a CA.
-#[utoipa::path(delete, path = "/client-certificates/authorities", tag = "sign-on", params(CaParams),
+#[operation(DELETE "/client-certificates/authorities", Full, tag = "sign-on",
     responses((status = 204, description = "Not believed")))]
-pub(crate) async fn distrust_authority(
+async fn distrust_authority(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<CaParams>,

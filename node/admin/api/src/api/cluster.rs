@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AdmitInput, ClusterOrder, ClusterOutcome, ClusterStatus, InviteInput, InviteView, MoveView,
     NewInvite, OrderInput,
@@ -66,33 +67,33 @@ async fn audit(context: &HttpContext, caller: &Caller, text: String) {
 }
 
 /// Returns the cluster status, as this node observes it and the other nodes report it.
-#[utoipa::path(get, path = "/cluster", tag = "cluster", responses((status = 200, body = ClusterStatus)))]
-pub(crate) async fn cluster_status(
+#[operation(GET "/cluster", Read, tag = "cluster")]
+async fn cluster_status(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<ClusterStatus>, Problem> {
     Ok(Json(context.cluster.status().await?))
 }
 
 /// Returns whether settings can currently be changed on this node.
-#[utoipa::path(get, path = "/cluster/writable", tag = "cluster", responses((status = 200, body = Writable)))]
-pub(crate) async fn cluster_writable(State(context): State<Arc<HttpContext>>) -> Json<Writable> {
+#[operation(GET "/cluster/writable", Authenticated, tag = "cluster")]
+async fn cluster_writable(State(context): State<Arc<HttpContext>>) -> Json<Writable> {
     let result = context.cluster.writable();
     let settings_writable = result.is_ok();
     Json(Writable { settings_writable, reason: result.err().unwrap_or_default() })
 }
 
 /// Lists invites. An invite's code is shown only when the invite is created.
-#[utoipa::path(get, path = "/cluster/invites", tag = "cluster", responses((status = 200, body = Vec<InviteView>)))]
-pub(crate) async fn list_invites(
+#[operation(GET "/cluster/invites", Read, tag = "cluster")]
+async fn list_invites(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<Vec<InviteView>>, Problem> {
     Ok(Json(context.cluster.invites().await?))
 }
 
 /// Creates an invite for one node. The code appears only in this response.
-#[utoipa::path(post, path = "/cluster/invites", tag = "cluster", request_body = InviteInput,
+#[operation(POST "/cluster/invites", Full, tag = "cluster",
     responses((status = 201, body = NewInvite)))]
-pub(crate) async fn create_invite(
+async fn create_invite(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<InviteInput>,
@@ -115,9 +116,9 @@ pub(crate) async fn create_invite(
 }
 
 /// Revokes an invite.
-#[utoipa::path(delete, path = "/cluster/invites/{id}", tag = "cluster", params(("id" = Uuid, Path)),
+#[operation(DELETE "/cluster/invites/{id}", Full, tag = "cluster",
     responses((status = 204, description = "Revoked")))]
-pub(crate) async fn revoke_invite(
+async fn revoke_invite(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -129,9 +130,9 @@ pub(crate) async fn revoke_invite(
 
 /// Admits the node that is waiting with an invite. The node repeats its join request within
 /// seconds.
-#[utoipa::path(post, path = "/cluster/invites/{id}/admit", tag = "cluster", params(("id" = Uuid, Path)),
-    request_body = AdmitInput, responses((status = 204, description = "It may join")))]
-pub(crate) async fn admit_node(
+#[operation(POST "/cluster/invites/{id}/admit", Full, tag = "cluster",
+    responses((status = 204, description = "It may join")))]
+async fn admit_node(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -144,8 +145,8 @@ pub(crate) async fn admit_node(
 }
 
 /// Lists mailbox moves: first the running and waiting ones, then those that ended most recently.
-#[utoipa::path(get, path = "/cluster/moves", tag = "cluster", responses((status = 200, body = Vec<MoveView>)))]
-pub(crate) async fn list_moves(
+#[operation(GET "/cluster/moves", Read, tag = "cluster")]
+async fn list_moves(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<Vec<MoveView>>, Problem> {
     Ok(Json(context.cluster.moves().await?))
@@ -153,9 +154,8 @@ pub(crate) async fn list_moves(
 
 /// Runs a cluster command, or returns its plan in a dry run. Long-running work has started, but not
 /// necessarily finished, when the response is sent.
-#[utoipa::path(post, path = "/cluster/orders", tag = "cluster", request_body = OrderInput,
-    responses((status = 200, body = ClusterOutcome)))]
-pub(crate) async fn give_order(
+#[operation(POST "/cluster/orders", Full, without_quorum, tag = "cluster")]
+async fn give_order(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<OrderInput>,

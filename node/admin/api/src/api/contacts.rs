@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ContactInput, ContactPage, ContactView, PersonView};
 use posthouse_directory::{Account, AccountKind, Person};
 use uuid::Uuid;
@@ -30,9 +31,8 @@ fn kind(input: &ContactInput) -> Result<AccountKind, Problem> {
 }
 
 /// Lists contacts.
-#[utoipa::path(get, path = "/contacts", tag = "contacts", params(Page),
-    responses((status = 200, body = ContactPage)))]
-pub(crate) async fn list_contacts(
+#[operation(GET "/contacts", SeeAccounts, tag = "contacts")]
+async fn list_contacts(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
@@ -43,9 +43,8 @@ pub(crate) async fn list_contacts(
 }
 
 /// Returns a contact.
-#[utoipa::path(get, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
-    responses((status = 200, body = ContactView)))]
-pub(crate) async fn get_contact(
+#[operation(GET "/contacts/{id}", SeeAccounts, tag = "contacts")]
+async fn get_contact(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -55,9 +54,9 @@ pub(crate) async fn get_contact(
 }
 
 /// Creates a contact.
-#[utoipa::path(post, path = "/contacts", tag = "contacts", request_body = ContactInput,
+#[operation(POST "/contacts", ChangeAccounts, tag = "contacts",
     responses((status = 201, body = ContactView)))]
-pub(crate) async fn create_contact(
+async fn create_contact(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ContactInput>,
@@ -69,9 +68,8 @@ pub(crate) async fn create_contact(
 }
 
 /// Updates a contact.
-#[utoipa::path(put, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
-    request_body = ContactInput, responses((status = 200, body = ContactView)))]
-pub(crate) async fn update_contact(
+#[operation(PUT "/contacts/{id}", ChangeAccounts, tag = "contacts")]
+async fn update_contact(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -85,9 +83,9 @@ pub(crate) async fn update_contact(
 }
 
 /// Removes a contact.
-#[utoipa::path(delete, path = "/contacts/{id}", tag = "contacts", params(("id" = Uuid, Path)),
+#[operation(DELETE "/contacts/{id}", ChangeAccounts, tag = "contacts",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_contact(
+async fn remove_contact(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

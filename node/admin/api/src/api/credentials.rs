@@ -9,6 +9,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{AppendHeaders, IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AccessRuleInput, AccessRuleView, AppPasswordInput, AppPasswordView, CredentialsView,
     NewAppPassword, UnlockInput,
@@ -127,9 +128,8 @@ async fn revoke(
 }
 
 /// Returns the caller's app passwords and second-factor status.
-#[utoipa::path(get, path = "/session/credentials", tag = "credentials",
-    responses((status = 200, body = CredentialsView)))]
-pub(crate) async fn own_credentials(
+#[operation(GET "/session/credentials", Authenticated, tag = "credentials")]
+async fn own_credentials(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<CredentialsView>, Problem> {
@@ -138,9 +138,9 @@ pub(crate) async fn own_credentials(
 
 /// Creates an app password for the caller. The account password and any second-factor code are
 /// required, so that an unattended browser is not sufficient.
-#[utoipa::path(post, path = "/session/app-passwords", tag = "credentials", request_body = OwnAppPasswordInput,
+#[operation(POST "/session/app-passwords", Authenticated, tag = "credentials",
     responses((status = 201, body = NewAppPassword)))]
-pub(crate) async fn make_own_app_password(
+async fn make_own_app_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -153,9 +153,9 @@ pub(crate) async fn make_own_app_password(
 }
 
 /// Revokes one of the caller's app passwords.
-#[utoipa::path(delete, path = "/session/app-passwords/{id}", tag = "credentials", params(("id" = Uuid, Path)),
+#[operation(DELETE "/session/app-passwords/{id}", Authenticated, tag = "credentials",
     responses((status = 204, description = "Taken back")))]
-pub(crate) async fn revoke_own_app_password(
+async fn revoke_own_app_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -166,9 +166,9 @@ pub(crate) async fn revoke_own_app_password(
 
 /// Starts setting up the caller's second factor. The password is required, so that an unattended
 /// browser is not sufficient.
-#[utoipa::path(post, path = "/session/totp", tag = "credentials", request_body = ReauthenticationInput,
+#[operation(POST "/session/totp", Authenticated, tag = "credentials",
     responses((status = 201, body = NewTotpView)))]
-pub(crate) async fn begin_totp(
+async fn begin_totp(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -183,9 +183,9 @@ pub(crate) async fn begin_totp(
 
 /// Enables the caller's second factor with a code from the authenticator app. All other sessions of
 /// the account end, and this browser stays signed in.
-#[utoipa::path(put, path = "/session/totp", tag = "credentials", request_body = TotpCodeInput,
+#[operation(PUT "/session/totp", Authenticated, tag = "credentials",
     responses((status = 200, body = RecoveryCodes)))]
-pub(crate) async fn confirm_totp(
+async fn confirm_totp(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -217,9 +217,9 @@ pub(crate) async fn confirm_totp(
 }
 
 /// Disables the caller's second factor. The password and a code are required.
-#[utoipa::path(post, path = "/session/totp/off", tag = "credentials", request_body = ReauthenticationInput,
+#[operation(POST "/session/totp/off", Authenticated, tag = "credentials",
     responses((status = 204, description = "Off")))]
-pub(crate) async fn remove_own_totp(
+async fn remove_own_totp(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -248,9 +248,9 @@ pub(super) async fn reauthenticate(
 }
 
 /// Ends all web and mail client sessions of the caller on all nodes, including this session.
-#[utoipa::path(post, path = "/session/sign-out", tag = "credentials",
+#[operation(POST "/session/sign-out", Authenticated, tag = "credentials",
     responses((status = 204, description = "Ended")))]
-pub(crate) async fn sign_out_everywhere(
+async fn sign_out_everywhere(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
@@ -260,9 +260,8 @@ pub(crate) async fn sign_out_everywhere(
 }
 
 /// Returns a user's app passwords and second-factor status.
-#[utoipa::path(get, path = "/users/{id}/credentials", tag = "credentials", params(("id" = Uuid, Path)),
-    responses((status = 200, body = CredentialsView)))]
-pub(crate) async fn list_credentials(
+#[operation(GET "/users/{id}/credentials", SeeAccounts, tag = "credentials")]
+async fn list_credentials(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -272,9 +271,9 @@ pub(crate) async fn list_credentials(
 }
 
 /// Creates an app password for a user, for example for a device without a keyboard.
-#[utoipa::path(post, path = "/users/{id}/app-passwords", tag = "credentials", params(("id" = Uuid, Path)),
-    request_body = AppPasswordInput, responses((status = 201, body = NewAppPassword)))]
-pub(crate) async fn make_app_password(
+#[operation(POST "/users/{id}/app-passwords", ChangeAccounts, tag = "credentials",
+    responses((status = 201, body = NewAppPassword)))]
+async fn make_app_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -285,9 +284,9 @@ pub(crate) async fn make_app_password(
 }
 
 /// Revokes a user's app password.
-#[utoipa::path(delete, path = "/users/{id}/app-passwords/{credential}", tag = "credentials",
-    params(("id" = Uuid, Path), ("credential" = Uuid, Path)), responses((status = 204, description = "Taken back")))]
-pub(crate) async fn revoke_app_password(
+#[operation(DELETE "/users/{id}/app-passwords/{credential}", ChangeAccounts, tag = "credentials",
+    responses((status = 204, description = "Taken back")))]
+async fn revoke_app_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, credential)): PathParams<(Uuid, Uuid)>,
@@ -298,9 +297,9 @@ pub(crate) async fn revoke_app_password(
 
 /// Disables a user's second factor, for example when both the phone and the recovery codes are
 /// lost.
-#[utoipa::path(delete, path = "/users/{id}/totp", tag = "credentials", params(("id" = Uuid, Path)),
+#[operation(DELETE "/users/{id}/totp", ChangeAccounts, tag = "credentials",
     responses((status = 204, description = "Off")))]
-pub(crate) async fn remove_totp(
+async fn remove_totp(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -314,9 +313,9 @@ pub(crate) async fn remove_totp(
 }
 
 /// Ends all web and mail client sessions of a user on all nodes.
-#[utoipa::path(post, path = "/users/{id}/sign-out", tag = "credentials", params(("id" = Uuid, Path)),
+#[operation(POST "/users/{id}/sign-out", ChangeAccounts, tag = "credentials",
     responses((status = 204, description = "Ended")))]
-pub(crate) async fn sign_out_user(
+async fn sign_out_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -327,9 +326,9 @@ pub(crate) async fn sign_out_user(
 }
 
 /// Ends the lockout of a user or an IP address on all nodes.
-#[utoipa::path(post, path = "/unlock", tag = "credentials", request_body = UnlockInput,
+#[operation(POST "/unlock", Full, tag = "credentials",
     responses((status = 204, description = "Unlocked")))]
-pub(crate) async fn unlock(
+async fn unlock(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<UnlockInput>,
@@ -360,11 +359,8 @@ pub(super) fn group_access_rules(context: &HttpContext) -> Vec<(AccessRule, Acco
 }
 
 /// Lists access rules.
-#[utoipa::path(get, path = "/access-rules", tag = "credentials",
-    responses((status = 200, body = Vec<AccessRuleView>)))]
-pub(crate) async fn list_access_rules(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<Vec<AccessRuleView>> {
+#[operation(GET "/access-rules", Read, tag = "credentials")]
+async fn list_access_rules(State(context): State<Arc<HttpContext>>) -> Json<Vec<AccessRuleView>> {
     let broken = |_| AccessRule { name: "cannot be read".to_owned(), ..AccessRule::default() };
     let rules = context.directory.scan::<AccessRule>(&[]).into_iter();
     Json(
@@ -375,9 +371,9 @@ pub(crate) async fn list_access_rules(
 }
 
 /// Creates an access rule.
-#[utoipa::path(post, path = "/access-rules", tag = "credentials", request_body = AccessRuleInput,
+#[operation(POST "/access-rules", Full, tag = "credentials",
     responses((status = 201, body = AccessRuleView)))]
-pub(crate) async fn create_access_rule(
+async fn create_access_rule(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -388,9 +384,8 @@ pub(crate) async fn create_access_rule(
 }
 
 /// Updates an access rule. Open sessions that the rule forbids are ended.
-#[utoipa::path(put, path = "/access-rules/{id}", tag = "credentials", params(("id" = Uuid, Path)),
-    request_body = AccessRuleInput, responses((status = 200, body = AccessRuleView)))]
-pub(crate) async fn update_access_rule(
+#[operation(PUT "/access-rules/{id}", Full, tag = "credentials")]
+async fn update_access_rule(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -404,9 +399,9 @@ pub(crate) async fn update_access_rule(
 }
 
 /// Removes an access rule.
-#[utoipa::path(delete, path = "/access-rules/{id}", tag = "credentials", params(("id" = Uuid, Path)),
+#[operation(DELETE "/access-rules/{id}", Full, tag = "credentials",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_access_rule(
+async fn remove_access_rule(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -9,6 +9,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_auth::NewPassword;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
@@ -73,9 +74,9 @@ pub(crate) struct DemoProgress {
 
 /// Creates demo users, each with a name, a department and a few messages, events and contacts. The
 /// response has one line of JSON per step (NDJSON). The run stops if the caller disconnects.
-#[utoipa::path(post, path = "/demo/users", tag = "demo", request_body = DemoInput,
+#[operation(POST "/demo/users", Full, tag = "demo",
     responses((status = 200, body = DemoProgress, content_type = "application/x-ndjson")))]
-pub(crate) async fn make_demo_users(
+async fn make_demo_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<DemoInput>,

@@ -7,6 +7,7 @@ use axum::{
     http::{HeaderMap, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_http::profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign};
 use posthouse_mime::utc;
 
@@ -15,9 +16,9 @@ use crate::{Caller, HttpContext, Problem};
 
 /// Returns a configuration profile for iPhone, iPad and Mac that sets up the caller's mail,
 /// calendars, contacts and address book. The profile contains no password.
-#[utoipa::path(get, path = "/session/apple-profile", tag = "session",
+#[operation(GET "/session/apple-profile", Authenticated, tag = "session",
     responses((status = 200, content_type = "application/x-apple-aspen-config", body = Vec<u8>)))]
-pub(crate) async fn apple_profile(
+async fn apple_profile(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     headers: HeaderMap,

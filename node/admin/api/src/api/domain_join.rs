@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
     JoinInput, JoinedView, LeaveInput, MembershipView, NamesInput, NotesView, RotatedView,
@@ -168,18 +169,15 @@ fn classify_join_error(error: &JoinError) -> (StatusCode, &'static str, Option<&
 }
 
 /// Lists the machine accounts of this cluster.
-#[utoipa::path(get, path = "/directories", tag = "directories",
-    responses((status = 200, body = Vec<MembershipView>)))]
-pub(crate) async fn list_directories(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<Vec<MembershipView>> {
+#[operation(GET "/directories", Read, tag = "directories")]
+async fn list_directories(State(context): State<Arc<HttpContext>>) -> Json<Vec<MembershipView>> {
     Json(open_membership(&context).machine_accounts().into_iter().map(membership_view).collect())
 }
 
 /// Discovers a directory and checks its controllers, clock and certificate. No password is sent.
-#[utoipa::path(post, path = "/directories/look", operation_id = "look_at_directory", tag = "directories", request_body = DirectoryLocation,
-    responses((status = 200, body = DirectoryProbeView)))]
-pub(crate) async fn probe_directory(
+#[operation(POST "/directories/look", Full, without_quorum, operation_id = "look_at_directory",
+    tag = "directories")]
+async fn probe_directory(
     State(context): State<Arc<HttpContext>>,
     Input(location): Input<DirectoryLocation>,
 ) -> Result<Json<DirectoryProbeView>, Problem> {
@@ -207,9 +205,9 @@ pub(crate) async fn probe_directory(
 
 /// Joins a directory. This creates the machine account, its service principal names and its keys,
 /// tests a sign-in, and adds a source that uses the account.
-#[utoipa::path(post, path = "/directories", tag = "directories", request_body = JoinInput,
+#[operation(POST "/directories", Full, tag = "directories",
     responses((status = 201, body = JoinedView)))]
-pub(crate) async fn join_directory(
+async fn join_directory(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<JoinInput>,
@@ -240,9 +238,8 @@ pub(crate) async fn join_directory(
 
 /// Changes the machine account's password. Tickets for the previous key are accepted for a limited
 /// time.
-#[utoipa::path(post, path = "/directories/{id}/rotate", tag = "directories", params(("id" = Uuid, Path), RotationParams),
-    responses((status = 200, body = RotatedView)))]
-pub(crate) async fn rotate_directory_key(
+#[operation(POST "/directories/{id}/rotate", Full, tag = "directories")]
+async fn rotate_directory_key(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -259,9 +256,8 @@ pub(crate) async fn rotate_directory_key(
 
 /// Registers the service principal names of all hosts with an administrator's credentials, and
 /// returns those that are still missing.
-#[utoipa::path(post, path = "/directories/{id}/names", tag = "directories", params(("id" = Uuid, Path)),
-    request_body = NamesInput, responses((status = 200, body = NotesView)))]
-pub(crate) async fn set_directory_names(
+#[operation(POST "/directories/{id}/names", Full, tag = "directories")]
+async fn set_directory_names(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -275,9 +271,8 @@ pub(crate) async fn set_directory_names(
 }
 
 /// Leaves a directory.
-#[utoipa::path(post, path = "/directories/{id}/leave", tag = "directories", params(("id" = Uuid, Path)),
-    request_body = LeaveInput, responses((status = 200, body = NotesView)))]
-pub(crate) async fn leave_directory(
+#[operation(POST "/directories/{id}/leave", Full, tag = "directories")]
+async fn leave_directory(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -291,9 +286,8 @@ pub(crate) async fn leave_directory(
 
 /// Returns commands for a domain administrator, for use when this cluster may not create its own
 /// account.
-#[utoipa::path(get, path = "/directories/commands", tag = "directories", params(CommandsQuery),
-    responses((status = 200, body = Vec<CommandsView>)))]
-pub(crate) async fn directory_commands(
+#[operation(GET "/directories/commands", Read, tag = "directories")]
+async fn directory_commands(
     State(context): State<Arc<HttpContext>>,
     Params(query): Params<CommandsQuery>,
 ) -> Result<Json<Vec<CommandsView>>, Problem> {
@@ -309,9 +303,8 @@ pub(crate) async fn directory_commands(
 
 /// Checks everything on which signing in depends: controllers, clock, certificates, keys, names,
 /// passwords and directory syncs.
-#[utoipa::path(get, path = "/doctor", tag = "directories",
-    responses((status = 200, body = Vec<FindingView>)))]
-pub(crate) async fn doctor(State(context): State<Arc<HttpContext>>) -> Json<Vec<FindingView>> {
+#[operation(GET "/doctor", Read, tag = "directories")]
+async fn doctor(State(context): State<Arc<HttpContext>>) -> Json<Vec<FindingView>> {
     let findings = open_membership(&context).doctor().await;
     Json(findings.into_iter().map(finding_view).collect())
 }

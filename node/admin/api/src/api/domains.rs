@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{DomainInput, DomainView};
 use posthouse_directory::{AccountFilter, Change, Domain, DomainId, LeaverPolicy, new_id};
 use uuid::Uuid;
@@ -57,8 +58,8 @@ async fn put(
 }
 
 /// Lists the domains that the caller may see, the primary one first.
-#[utoipa::path(get, path = "/domains", tag = "domains", responses((status = 200, body = Vec<DomainView>)))]
-pub(crate) async fn list_domains(
+#[operation(GET "/domains", SeeAccounts, tag = "domains")]
+async fn list_domains(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Json<Vec<DomainView>> {
@@ -68,9 +69,8 @@ pub(crate) async fn list_domains(
 }
 
 /// Returns a domain.
-#[utoipa::path(get, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = DomainView)))]
-pub(crate) async fn get_domain(
+#[operation(GET "/domains/{id}", SeeAccounts, tag = "domains")]
+async fn get_domain(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -79,9 +79,8 @@ pub(crate) async fn get_domain(
 }
 
 /// Creates a domain.
-#[utoipa::path(post, path = "/domains", tag = "domains", request_body = DomainInput,
-    responses((status = 201, body = DomainView)))]
-pub(crate) async fn create_domain(
+#[operation(POST "/domains", Full, tag = "domains", responses((status = 201, body = DomainView)))]
+async fn create_domain(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<DomainInput>,
@@ -91,9 +90,8 @@ pub(crate) async fn create_domain(
 }
 
 /// Updates or renames a domain.
-#[utoipa::path(put, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
-    request_body = DomainInput, responses((status = 200, body = DomainView)))]
-pub(crate) async fn update_domain(
+#[operation(PUT "/domains/{id}", Full, tag = "domains")]
+async fn update_domain(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -108,9 +106,9 @@ pub(crate) async fn update_domain(
 }
 
 /// Removes a domain. The domain must have no accounts.
-#[utoipa::path(delete, path = "/domains/{id}", tag = "domains", params(("id" = Uuid, Path)),
+#[operation(DELETE "/domains/{id}", Full, tag = "domains",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_domain(
+async fn remove_domain(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

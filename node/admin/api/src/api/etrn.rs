@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{EtrnServerInput, EtrnServerView, RelayTest};
 use posthouse_directory::{Change, EtrnServer, name};
 use uuid::Uuid;
@@ -75,17 +76,15 @@ fn not_found() -> Problem {
 }
 
 /// Lists the servers that are polled with ETRN.
-#[utoipa::path(get, path = "/pickups", operation_id = "list_pickups", tag = "mail", responses((status = 200, body = [EtrnServerView])))]
-pub(crate) async fn list_etrn_servers(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<Vec<EtrnServerView>> {
+#[operation(GET "/pickups", Read, operation_id = "list_pickups", tag = "mail")]
+async fn list_etrn_servers(State(context): State<Arc<HttpContext>>) -> Json<Vec<EtrnServerView>> {
     Json(context.directory.get_all::<EtrnServer>().into_iter().map(view).collect())
 }
 
 /// Adds a server to poll regularly with ETRN.
-#[utoipa::path(post, path = "/pickups", operation_id = "create_pickup", tag = "mail", request_body = EtrnServerInput,
+#[operation(POST "/pickups", Full, operation_id = "create_pickup", tag = "mail",
     responses((status = 201, body = EtrnServerView)))]
-pub(crate) async fn create_etrn_server(
+async fn create_etrn_server(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<EtrnServerInput>,
@@ -95,9 +94,8 @@ pub(crate) async fn create_etrn_server(
 }
 
 /// Updates an ETRN server and its schedule.
-#[utoipa::path(put, path = "/pickups/{id}", operation_id = "update_pickup", tag = "mail", params(("id" = Uuid, Path)),
-    request_body = EtrnServerInput, responses((status = 200, body = EtrnServerView)))]
-pub(crate) async fn update_etrn_server(
+#[operation(PUT "/pickups/{id}", Full, operation_id = "update_pickup", tag = "mail")]
+async fn update_etrn_server(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -111,9 +109,9 @@ pub(crate) async fn update_etrn_server(
 }
 
 /// Removes an ETRN server.
-#[utoipa::path(delete, path = "/pickups/{id}", operation_id = "remove_pickup", tag = "mail", params(("id" = Uuid, Path)),
+#[operation(DELETE "/pickups/{id}", Full, operation_id = "remove_pickup", tag = "mail",
     responses((status = 204)))]
-pub(crate) async fn remove_etrn_server(
+async fn remove_etrn_server(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -128,9 +126,9 @@ pub(crate) async fn remove_etrn_server(
 }
 
 /// Polls an ETRN server now and returns the SMTP transcript.
-#[utoipa::path(post, path = "/pickups/{id}/ask", operation_id = "ask_pickup", tag = "mail", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RelayTest)))]
-pub(crate) async fn poll_etrn_server(
+#[operation(POST "/pickups/{id}/ask", Full, without_quorum, operation_id = "ask_pickup",
+    tag = "mail")]
+async fn poll_etrn_server(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RelayTest>, Problem> {

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use parking_lot::Mutex;
+use posthouse_api_macros::operation;
 use posthouse_directory::{Account, AccountId, Change, DomainId};
 use posthouse_migration::export::{ExportFormat, ExportPacking, MailboxExport};
 use posthouse_store::MailboxId;
@@ -124,9 +125,9 @@ fn authorize_export(
 
 /// Exports the caller's mail, calendars and contacts as a ZIP file. The export is recorded in the
 /// audit log.
-#[utoipa::path(get, path = "/session/export", tag = "session", params(ExportParams),
+#[operation(GET "/session/export", Authenticated, tag = "session",
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
-pub(crate) async fn export_own_mailbox(
+async fn export_own_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<ExportParams>,
@@ -151,9 +152,9 @@ pub(crate) async fn export_own_mailbox(
 
 /// Exports the mailbox of a user, a room or the public folders, or a retained mailbox, as a ZIP
 /// file. The export is recorded in the audit log.
-#[utoipa::path(get, path = "/mailboxes/{id}/export", tag = "users", params(("id" = Uuid, Path), ExportParams),
+#[operation(GET "/mailboxes/{id}/export", ChangeAccounts, tag = "users",
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
-pub(crate) async fn export_mailbox(
+async fn export_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -178,9 +179,9 @@ pub(crate) async fn export_mailbox(
 /// Exports all mailboxes of a domain, including retained ones, as a ZIP file. The request is
 /// rejected if any of them belongs to an administrator with higher rights than the caller. The
 /// export is recorded in the audit log.
-#[utoipa::path(get, path = "/domains/{id}/export", tag = "domains", params(("id" = Uuid, Path), ExportParams),
+#[operation(GET "/domains/{id}/export", ChangeAccounts, tag = "domains",
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
-pub(crate) async fn export_domain(
+async fn export_domain(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

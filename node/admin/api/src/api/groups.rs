@@ -3,6 +3,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{GroupInput, GroupPage, GroupView, MemberChange};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, Change, GroupInfo, MailLimits, SendAs,
@@ -140,8 +141,8 @@ fn mail_policy_changes(
 }
 
 /// Lists groups.
-#[utoipa::path(get, path = "/groups", tag = "groups", params(Page), responses((status = 200, body = GroupPage)))]
-pub(crate) async fn list_groups(
+#[operation(GET "/groups", SeeAccounts, tag = "groups")]
+async fn list_groups(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
@@ -152,9 +153,8 @@ pub(crate) async fn list_groups(
 }
 
 /// Returns a group with its members.
-#[utoipa::path(get, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
-    responses((status = 200, body = GroupDetail)))]
-pub(crate) async fn get_group(
+#[operation(GET "/groups/{id}", SeeAccounts, tag = "groups")]
+async fn get_group(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -164,9 +164,9 @@ pub(crate) async fn get_group(
 }
 
 /// Creates a group. The group receives mail only if it has an address.
-#[utoipa::path(post, path = "/groups", tag = "groups", request_body = GroupInput,
+#[operation(POST "/groups", ChangeAccounts, tag = "groups",
     responses((status = 201, body = GroupDetail)))]
-pub(crate) async fn create_group(
+async fn create_group(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<GroupInput>,
@@ -183,9 +183,8 @@ pub(crate) async fn create_group(
 }
 
 /// Updates a group.
-#[utoipa::path(put, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
-    request_body = GroupInput, responses((status = 200, body = GroupDetail)))]
-pub(crate) async fn update_group(
+#[operation(PUT "/groups/{id}", ChangeAccounts, tag = "groups")]
+async fn update_group(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -205,9 +204,8 @@ pub(crate) async fn update_group(
 
 /// Adds and removes group members. Other members are unaffected, even if they are changed
 /// concurrently.
-#[utoipa::path(post, path = "/groups/{id}/members", tag = "groups", params(("id" = Uuid, Path)),
-    request_body = MemberChange, responses((status = 200, body = GroupDetail)))]
-pub(crate) async fn change_members(
+#[operation(POST "/groups/{id}/members", ChangeAccounts, tag = "groups")]
+async fn change_members(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -241,9 +239,9 @@ pub(super) fn member_change(
 }
 
 /// Removes a group, but not its members.
-#[utoipa::path(delete, path = "/groups/{id}", tag = "groups", params(("id" = Uuid, Path)),
+#[operation(DELETE "/groups/{id}", ChangeAccounts, tag = "groups",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_group(
+async fn remove_group(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

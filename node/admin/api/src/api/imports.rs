@@ -11,13 +11,10 @@ mod table;
 mod text;
 mod user_rows;
 
-pub(crate) use export::*;
-pub(crate) use from_directory::*;
-pub(crate) use text::*;
-
 use std::{collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ImportInput, ImportReport, ImportRow, MAX_BODY, RowKind, RowState};
 
 use self::{lists::ListImporter, table::ImportTable, user_rows::UserImporter};
@@ -35,9 +32,8 @@ pub(super) const MAX_TABLE_BYTES: usize = 4 * MAX_BODY;
 const ROWS_PER_YIELD: usize = 100;
 
 /// Validates a table of users and imports the selected rows.
-#[utoipa::path(post, path = "/users/import", tag = "users", request_body = ImportInput,
-    responses((status = 200, body = ImportReport)))]
-pub(crate) async fn import_users(
+#[operation(POST "/users/import", ChangeAccounts, max_body = MAX_TABLE_BYTES, tag = "users")]
+async fn import_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ImportInput>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::KeysInput;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -19,16 +20,15 @@ pub(crate) struct KeytabView {
 }
 
 /// Lists the entries of the current keytab.
-#[utoipa::path(get, path = "/keytab", tag = "kerberos", responses((status = 200, body = KeytabView)))]
-pub(crate) async fn list_keytab(State(context): State<Arc<HttpContext>>) -> Json<KeytabView> {
+#[operation(GET "/keytab", Read, tag = "kerberos")]
+async fn list_keytab(State(context): State<Arc<HttpContext>>) -> Json<KeytabView> {
     Json(KeytabView { entries: context.auth.keytab() })
 }
 
 /// Installs a keytab. The request body is the keytab file.
-#[utoipa::path(put, path = "/keytab", tag = "kerberos",
-    request_body(content_type = "application/octet-stream", content = Vec<u8>),
-    responses((status = 200, body = KeytabView)))]
-pub(crate) async fn put_keytab(
+#[operation(PUT "/keytab", Full, tag = "kerberos",
+    request_body(content_type = "application/octet-stream", content = Vec<u8>))]
+async fn put_keytab(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     body: Bytes,
@@ -41,9 +41,8 @@ pub(crate) async fn put_keytab(
 /// Creates and installs keys for the services of this cluster. For Open Directory, give the
 /// credentials of a realm administrator. For Active Directory, give those of the user account that
 /// holds the service principal names, whose keys are then used.
-#[utoipa::path(post, path = "/sources/{id}/keys", tag = "kerberos", params(("id" = Uuid, Path)),
-    request_body = KeysInput, responses((status = 200, body = KeytabView)))]
-pub(crate) async fn make_keys(
+#[operation(POST "/sources/{id}/keys", Full, tag = "kerberos")]
+async fn make_keys(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

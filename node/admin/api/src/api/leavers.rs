@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{LeaverChoice, LeaverMailInput, LeaverMailView};
 use posthouse_directory::{
     Account, AccountId, Change, DeliveryTarget, DomainId, LeaverMail, LeaverPolicy,
@@ -115,9 +116,8 @@ fn validate_forward_target(
 }
 
 /// Returns how a user's mail is handled once the user is disabled or has expired.
-#[utoipa::path(get, path = "/users/{id}/leaver-mail", tag = "users", params(("id" = Uuid, Path)),
-    responses((status = 200, body = LeaverMailView)))]
-pub(crate) async fn get_user_leaver_mail(
+#[operation(GET "/users/{id}/leaver-mail", SeeAccounts, tag = "users")]
+async fn get_user_leaver_mail(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -128,9 +128,8 @@ pub(crate) async fn get_user_leaver_mail(
 
 /// Sets how a user's mail is handled once the user is disabled or has expired. It can be set in
 /// advance.
-#[utoipa::path(put, path = "/users/{id}/leaver-mail", tag = "users", params(("id" = Uuid, Path)),
-    request_body = LeaverMailInput, responses((status = 200, body = LeaverMailView)))]
-pub(crate) async fn set_user_leaver_mail(
+#[operation(PUT "/users/{id}/leaver-mail", ChangeAccounts, tag = "users")]
+async fn set_user_leaver_mail(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -158,9 +157,8 @@ pub(crate) async fn set_user_leaver_mail(
 }
 
 /// Returns how mail is handled for a domain's disabled or expired users.
-#[utoipa::path(get, path = "/domains/{id}/leaver-mail", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = LeaverMailView)))]
-pub(crate) async fn get_domain_leaver_mail(
+#[operation(GET "/domains/{id}/leaver-mail", SeeAccounts, tag = "domains")]
+async fn get_domain_leaver_mail(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -171,9 +169,8 @@ pub(crate) async fn get_domain_leaver_mail(
 
 /// Sets how mail is handled for a domain's disabled or expired users who have no setting of their
 /// own.
-#[utoipa::path(put, path = "/domains/{id}/leaver-mail", tag = "domains", params(("id" = Uuid, Path)),
-    request_body = LeaverMailInput, responses((status = 200, body = LeaverMailView)))]
-pub(crate) async fn set_domain_leaver_mail(
+#[operation(PUT "/domains/{id}/leaver-mail", Full, tag = "domains")]
+async fn set_domain_leaver_mail(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -3,6 +3,7 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{FailureList, FailureView};
 use posthouse_auth::{Authenticator, FailureRecord};
 use serde::Deserialize;
@@ -71,9 +72,8 @@ pub(crate) async fn from_all_nodes(
 }
 
 /// Lists the newest failed sign-ins of all nodes, with causes and remedies.
-#[utoipa::path(get, path = "/failures", tag = "kerberos", params(Filter),
-    responses((status = 200, body = FailureList)))]
-pub(crate) async fn list_failures(
+#[operation(GET "/failures", Read, tag = "kerberos")]
+async fn list_failures(
     State(context): State<Arc<HttpContext>>,
     Params(filter): Params<Filter>,
 ) -> Result<Json<FailureList>, Problem> {

@@ -11,6 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_api_macros::operation;
 use posthouse_api_types::AppearanceForm;
 use posthouse_directory::{Appearance, Change};
 use uuid::Uuid;
@@ -38,9 +39,9 @@ fn media_type(image: &[u8]) -> Option<&'static str> {
 }
 
 /// Returns a logo by the name in its URL.
-#[utoipa::path(get, path = "/logos/{name}", tag = "appearance", params(("name" = String, Path)),
+#[operation(GET "/logos/{name}", Anonymous, tag = "appearance",
     responses((status = 200, content_type = "image/*", body = Vec<u8>)))]
-pub(crate) async fn get_logo(
+async fn get_logo(
     State(context): State<Arc<HttpContext>>,
     PathParams(name): PathParams<String>,
 ) -> Result<Response, Problem> {
@@ -95,10 +96,9 @@ async fn put(
 
 /// Sets the default logo for all domains: a PNG, JPEG or SVG of at most 100 KB. An empty body
 /// removes it.
-#[utoipa::path(put, path = "/appearance/logo", tag = "appearance",
-    request_body(content_type = "application/octet-stream", content = Vec<u8>),
-    responses((status = 200, body = AppearanceForm)))]
-pub(crate) async fn put_logo(
+#[operation(PUT "/appearance/logo", Full, tag = "appearance",
+    request_body(content_type = "application/octet-stream", content = Vec<u8>))]
+async fn put_logo(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     body: Bytes,
@@ -107,10 +107,9 @@ pub(crate) async fn put_logo(
 }
 
 /// Sets the logo of a domain: a PNG, JPEG or SVG of at most 100 KB. An empty body removes it.
-#[utoipa::path(put, path = "/domains/{id}/appearance/logo", tag = "appearance", params(("id" = Uuid, Path)),
-    request_body(content_type = "application/octet-stream", content = Vec<u8>),
-    responses((status = 200, body = AppearanceForm)))]
-pub(crate) async fn put_domain_logo(
+#[operation(PUT "/domains/{id}/appearance/logo", ChangeAccounts, tag = "appearance",
+    request_body(content_type = "application/octet-stream", content = Vec<u8>))]
+async fn put_domain_logo(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

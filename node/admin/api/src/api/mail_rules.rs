@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::UserRulesView;
 use posthouse_directory::{Account, Actor, Change};
 use posthouse_filter::rules::{
@@ -49,17 +50,14 @@ fn caller_account(caller: &Caller) -> Result<&Account, Problem> {
 }
 
 /// Returns the global allow and block lists.
-#[utoipa::path(get, path = "/senders", tag = "mail", responses((status = 200, body = SenderList)))]
-pub(crate) async fn get_senders(
-    State(context): State<Arc<HttpContext>>,
-) -> Result<Json<SenderList>, Problem> {
+#[operation(GET "/senders", Read, tag = "mail")]
+async fn get_senders(State(context): State<Arc<HttpContext>>) -> Result<Json<SenderList>, Problem> {
     Ok(Json(rules::sender_list(&context.directory, Uuid::nil())?))
 }
 
 /// Sets the global allow and block lists.
-#[utoipa::path(put, path = "/senders", tag = "mail", request_body = SenderList,
-    responses((status = 200, body = SenderList)))]
-pub(crate) async fn put_senders(
+#[operation(PUT "/senders", Full, tag = "mail")]
+async fn put_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(list): Input<SenderList>,
@@ -68,9 +66,8 @@ pub(crate) async fn put_senders(
 }
 
 /// Returns the allow and block lists of a domain.
-#[utoipa::path(get, path = "/domains/{id}/senders", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = SenderList)))]
-pub(crate) async fn get_domain_senders(
+#[operation(GET "/domains/{id}/senders", SeeAccounts, tag = "domains")]
+async fn get_domain_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -80,9 +77,8 @@ pub(crate) async fn get_domain_senders(
 }
 
 /// Sets the allow and block lists of a domain.
-#[utoipa::path(put, path = "/domains/{id}/senders", tag = "domains", params(("id" = Uuid, Path)),
-    request_body = SenderList, responses((status = 200, body = SenderList)))]
-pub(crate) async fn put_domain_senders(
+#[operation(PUT "/domains/{id}/senders", ChangeAccounts, tag = "domains")]
+async fn put_domain_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -94,8 +90,8 @@ pub(crate) async fn put_domain_senders(
 }
 
 /// Returns the caller's allow and block lists.
-#[utoipa::path(get, path = "/session/senders", tag = "session", responses((status = 200, body = SenderList)))]
-pub(crate) async fn own_senders(
+#[operation(GET "/session/senders", Authenticated, tag = "session")]
+async fn own_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<SenderList>, Problem> {
@@ -103,9 +99,8 @@ pub(crate) async fn own_senders(
 }
 
 /// Sets the caller's allow and block lists.
-#[utoipa::path(put, path = "/session/senders", tag = "session", request_body = SenderList,
-    responses((status = 200, body = SenderList)))]
-pub(crate) async fn put_own_senders(
+#[operation(PUT "/session/senders", Authenticated, tag = "session")]
+async fn put_own_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(list): Input<SenderList>,
@@ -116,17 +111,16 @@ pub(crate) async fn put_own_senders(
 }
 
 /// Returns the administrator's rules for inbound external mail.
-#[utoipa::path(get, path = "/mail-rules", tag = "mail", responses((status = 200, body = MailRules)))]
-pub(crate) async fn get_mail_rules(
+#[operation(GET "/mail-rules", Read, tag = "mail")]
+async fn get_mail_rules(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<MailRules>, Problem> {
     Ok(Json(MailRules { rules: rules::mail_rules(&context.directory)? }))
 }
 
 /// Replaces the administrator's rules for inbound external mail.
-#[utoipa::path(put, path = "/mail-rules", tag = "mail", request_body = MailRules,
-    responses((status = 200, body = MailRules)))]
-pub(crate) async fn put_mail_rules(
+#[operation(PUT "/mail-rules", Full, tag = "mail")]
+async fn put_mail_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(MailRules { rules }): Input<MailRules>,
@@ -222,8 +216,8 @@ async fn set_user_rules(
 }
 
 /// Returns the caller's mail rules and out-of-office reply.
-#[utoipa::path(get, path = "/session/rules", tag = "session", responses((status = 200, body = UserRulesView)))]
-pub(crate) async fn own_rules(
+#[operation(GET "/session/rules", Authenticated, tag = "session")]
+async fn own_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<UserRulesView>, Problem> {
@@ -231,9 +225,8 @@ pub(crate) async fn own_rules(
 }
 
 /// Sets the caller's mail rules and out-of-office reply.
-#[utoipa::path(put, path = "/session/rules", tag = "session", request_body = UserRules,
-    responses((status = 200, body = UserRulesView)))]
-pub(crate) async fn put_own_rules(
+#[operation(PUT "/session/rules", Authenticated, tag = "session")]
+async fn put_own_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(rules): Input<UserRules>,
@@ -242,9 +235,8 @@ pub(crate) async fn put_own_rules(
 }
 
 /// Returns a user's mail rules and out-of-office reply.
-#[utoipa::path(get, path = "/users/{id}/rules", tag = "users", params(("id" = Uuid, Path)),
-    responses((status = 200, body = UserRulesView)))]
-pub(crate) async fn user_rules(
+#[operation(GET "/users/{id}/rules", SeeAccounts, tag = "users")]
+async fn user_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -253,9 +245,8 @@ pub(crate) async fn user_rules(
 }
 
 /// Sets a user's mail rules and out-of-office reply, for example for a user who forgot to set one.
-#[utoipa::path(put, path = "/users/{id}/rules", tag = "users", params(("id" = Uuid, Path)),
-    request_body = UserRules, responses((status = 200, body = UserRulesView)))]
-pub(crate) async fn put_user_rules(
+#[operation(PUT "/users/{id}/rules", ChangeAccounts, tag = "users")]
+async fn put_user_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, SourceEntryPreview,
 };
@@ -75,9 +76,8 @@ async fn store(
 }
 
 /// Returns the mapping of a source.
-#[utoipa::path(get, path = "/sources/{id}/mapping", tag = "sources", params(("id" = Uuid, Path)),
-    responses((status = 200, body = MappingView)))]
-pub(crate) async fn get_mapping(
+#[operation(GET "/sources/{id}/mapping", Read, tag = "sources")]
+async fn get_mapping(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<MappingView>, Problem> {
@@ -85,9 +85,8 @@ pub(crate) async fn get_mapping(
 }
 
 /// Updates the mapping of a source, which is then synchronised immediately.
-#[utoipa::path(put, path = "/sources/{id}/mapping", tag = "sources", params(("id" = Uuid, Path)),
-    request_body = MappingInput, responses((status = 200, body = MappingView)))]
-pub(crate) async fn set_mapping(
+#[operation(PUT "/sources/{id}/mapping", Full, tag = "sources")]
+async fn set_mapping(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -99,9 +98,8 @@ pub(crate) async fn set_mapping(
 }
 
 /// Reads one directory entry and shows how it would be mapped. This operation changes nothing.
-#[utoipa::path(post, path = "/sources/{id}/entry", tag = "sources", params(("id" = Uuid, Path)),
-    request_body = EntryInput, responses((status = 200, body = SourceEntryPreview)))]
-pub(crate) async fn preview_entry(
+#[operation(POST "/sources/{id}/entry", Full, tag = "sources")]
+async fn preview_entry(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<EntryInput>,
@@ -115,9 +113,8 @@ pub(crate) async fn preview_entry(
 }
 
 /// Selects or deselects directory accounts by name.
-#[utoipa::path(post, path = "/sources/{id}/chosen", tag = "sources", params(("id" = Uuid, Path)),
-    request_body = ChooseInput, responses((status = 200, body = MappingView)))]
-pub(crate) async fn choose_entries(
+#[operation(POST "/sources/{id}/chosen", Full, tag = "sources")]
+async fn choose_entries(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     Correction, DnsRecords, LogLines, LogSearch, MailCount, MailReport, MessageList, MessageSearch,
     SpamTrainingInput,
@@ -81,9 +82,8 @@ pub(crate) struct MailReports {
 
 /// Tracks messages across all nodes, newest first: whether they were accepted, rejected or sent,
 /// and why.
-#[utoipa::path(get, path = "/messages", tag = "mail", params(MessageFilter),
-    responses((status = 200, body = MessageList)))]
-pub(crate) async fn list_messages(
+#[operation(GET "/messages", Read, tag = "mail")]
+async fn list_messages(
     State(context): State<Arc<HttpContext>>,
     Params(filter): Params<MessageFilter>,
 ) -> Result<Json<MessageList>, Problem> {
@@ -110,9 +110,8 @@ pub(crate) async fn list_messages(
 }
 
 /// Returns the daily numbers of received, sent, rejected and spam messages.
-#[utoipa::path(get, path = "/messages/counts", tag = "mail", params(Days),
-    responses((status = 200, body = MailCounts)))]
-pub(crate) async fn mail_counts(
+#[operation(GET "/messages/counts", Read, tag = "mail")]
+async fn mail_counts(
     State(context): State<Arc<HttpContext>>,
     Params(Days { days }): Params<Days>,
 ) -> Json<MailCounts> {
@@ -123,9 +122,8 @@ pub(crate) async fn mail_counts(
 
 /// Returns what other servers report about the local domains: which hosts send mail in their name,
 /// and whether connections were encrypted.
-#[utoipa::path(get, path = "/reports", tag = "mail", params(Days),
-    responses((status = 200, body = MailReports)))]
-pub(crate) async fn mail_reports(
+#[operation(GET "/reports", Read, tag = "mail")]
+async fn mail_reports(
     State(context): State<Arc<HttpContext>>,
     Params(Days { days }): Params<Days>,
 ) -> Json<MailReports> {
@@ -135,9 +133,8 @@ pub(crate) async fn mail_reports(
 }
 
 /// Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
-#[utoipa::path(post, path = "/messages/{id}/wrong", tag = "mail", params(("id" = String, Path)),
-    request_body = SpamTrainingInput, responses((status = 200, body = Correction)))]
-pub(crate) async fn correct_message(
+#[operation(POST "/messages/{id}/wrong", Full, tag = "mail")]
+async fn correct_message(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<String>,
@@ -154,8 +151,8 @@ pub(crate) async fn correct_message(
 }
 
 /// Returns the newest log lines of all nodes.
-#[utoipa::path(get, path = "/logs", tag = "status", params(LogSearch), responses((status = 200, body = LogLines)))]
-pub(crate) async fn list_log(
+#[operation(GET "/logs", Read, tag = "status")]
+async fn list_log(
     State(context): State<Arc<HttpContext>>,
     Params(search): Params<LogSearch>,
 ) -> Json<LogLines> {
@@ -163,9 +160,8 @@ pub(crate) async fn list_log(
 }
 
 /// Returns the DNS records that a domain needs, compared with their current values.
-#[utoipa::path(get, path = "/domains/{id}/records", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = DnsRecords)))]
-pub(crate) async fn domain_records(
+#[operation(GET "/domains/{id}/records", SeeAccounts, tag = "domains")]
+async fn domain_records(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

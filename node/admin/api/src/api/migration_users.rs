@@ -3,6 +3,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     FoundOwner, FoundOwners, MigrationCutoverInput, MigrationRunInput, MigrationUserInput,
     MigrationUserList, MigrationUserView, MigrationUsersInput,
@@ -45,9 +46,8 @@ fn user_list(context: &HttpContext, id: Uuid) -> Result<Json<MigrationUserList>,
 }
 
 /// Lists the users of a migration with their progress.
-#[utoipa::path(get, path = "/migrations/{id}/people", operation_id = "list_movers", tag = "migrations", params(("id" = Uuid, Path)),
-    responses((status = 200, body = MigrationUserList)))]
-pub(crate) async fn list_migration_users(
+#[operation(GET "/migrations/{id}/people", Full, operation_id = "list_movers", tag = "migrations")]
+async fn list_migration_users(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<MigrationUserList>, Problem> {
@@ -55,9 +55,8 @@ pub(crate) async fn list_migration_users(
 }
 
 /// Adds users to a migration, or updates their login names and passwords for the old server.
-#[utoipa::path(post, path = "/migrations/{id}/people", operation_id = "add_movers", tag = "migrations", params(("id" = Uuid, Path)),
-    request_body = MigrationUsersInput, responses((status = 200, body = MigrationUserList)))]
-pub(crate) async fn add_migration_users(
+#[operation(POST "/migrations/{id}/people", Full, operation_id = "add_movers", tag = "migrations")]
+async fn add_migration_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -102,9 +101,9 @@ pub(crate) async fn add_migration_users(
 }
 
 /// Removes a user from a migration. Migrated data is kept.
-#[utoipa::path(delete, path = "/migrations/{id}/people/{user}", operation_id = "remove_mover", tag = "migrations",
-    params(("id" = Uuid, Path), ("user" = Uuid, Path)), responses((status = 204)))]
-pub(crate) async fn remove_migration_user(
+#[operation(DELETE "/migrations/{id}/people/{user}", Full, operation_id = "remove_mover",
+    tag = "migrations", responses((status = 204)))]
+async fn remove_migration_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, user)): PathParams<(Uuid, Uuid)>,
@@ -115,9 +114,9 @@ pub(crate) async fn remove_migration_user(
 
 /// Returns the folders of a user's last run and the items that were not migrated. The report
 /// contains subjects, so the access is recorded in the audit log.
-#[utoipa::path(get, path = "/migrations/{id}/people/{user}/report", operation_id = "mover_report", tag = "migrations",
-    params(("id" = Uuid, Path), ("user" = Uuid, Path)), responses((status = 200, body = MigrationReport)))]
-pub(crate) async fn migration_user_report(
+#[operation(GET "/migrations/{id}/people/{user}/report", Full, operation_id = "mover_report",
+    tag = "migrations")]
+async fn migration_user_report(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, user)): PathParams<(Uuid, Uuid)>,
@@ -130,9 +129,8 @@ pub(crate) async fn migration_user_report(
 }
 
 /// Lists the owners of files at the sources of a migration. IMAP servers cannot list their users.
-#[utoipa::path(get, path = "/migrations/{id}/found", operation_id = "find_movers", tag = "migrations", params(("id" = Uuid, Path)),
-    responses((status = 200, body = FoundOwners)))]
-pub(crate) async fn discover_migration_users(
+#[operation(GET "/migrations/{id}/found", Full, operation_id = "find_movers", tag = "migrations")]
+async fn discover_migration_users(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<FoundOwners>, Problem> {
@@ -147,9 +145,8 @@ pub(crate) async fn discover_migration_users(
 }
 
 /// Requests one run. The users are shown as waiting or working until it ends.
-#[utoipa::path(post, path = "/migrations/{id}/runs", operation_id = "run_movers", tag = "migrations", params(("id" = Uuid, Path)),
-    request_body = MigrationRunInput, responses((status = 200, body = MigrationUserList)))]
-pub(crate) async fn run_migration(
+#[operation(POST "/migrations/{id}/runs", Full, operation_id = "run_movers", tag = "migrations")]
+async fn run_migration(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -161,9 +158,9 @@ pub(crate) async fn run_migration(
 
 /// Switches users over to this server. Their mail is then delivered locally, and a final run
 /// starts.
-#[utoipa::path(post, path = "/migrations/{id}/switch", operation_id = "switch_movers", tag = "migrations", params(("id" = Uuid, Path)),
-    request_body = MigrationCutoverInput, responses((status = 200, body = MigrationUserList)))]
-pub(crate) async fn cut_over_migration_users(
+#[operation(POST "/migrations/{id}/switch", Full, operation_id = "switch_movers",
+    tag = "migrations")]
+async fn cut_over_migration_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

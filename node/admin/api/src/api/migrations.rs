@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{MigrationInput, MigrationList};
 use posthouse_migration::{MigrationError, MigrationPlan, MigrationSource, Migrations};
 use posthouse_remote_storage::StorageLocation;
@@ -31,10 +32,8 @@ pub(super) fn migrations(context: &HttpContext) -> Migrations {
 }
 
 /// Lists the migrations.
-#[utoipa::path(get, path = "/migrations", tag = "migrations", responses((status = 200, body = MigrationList)))]
-pub(crate) async fn list_migrations(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<MigrationList> {
+#[operation(GET "/migrations", Full, tag = "migrations")]
+async fn list_migrations(State(context): State<Arc<HttpContext>>) -> Json<MigrationList> {
     Json(MigrationList { items: migrations(&context).plans() })
 }
 
@@ -65,9 +64,9 @@ async fn save(
 }
 
 /// Creates a migration. Nothing is fetched until a run is requested.
-#[utoipa::path(post, path = "/migrations", tag = "migrations", request_body = MigrationInput,
+#[operation(POST "/migrations", Full, tag = "migrations",
     responses((status = 201, body = MigrationPlan)))]
-pub(crate) async fn add_migration(
+async fn add_migration(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<MigrationInput>,
@@ -76,9 +75,8 @@ pub(crate) async fn add_migration(
 }
 
 /// Returns a migration.
-#[utoipa::path(get, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)),
-    responses((status = 200, body = MigrationPlan)))]
-pub(crate) async fn get_migration(
+#[operation(GET "/migrations/{id}", Full, tag = "migrations")]
+async fn get_migration(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<MigrationPlan>, Problem> {
@@ -86,9 +84,8 @@ pub(crate) async fn get_migration(
 }
 
 /// Updates a migration.
-#[utoipa::path(put, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)),
-    request_body = MigrationInput, responses((status = 200, body = MigrationPlan)))]
-pub(crate) async fn change_migration(
+#[operation(PUT "/migrations/{id}", Full, tag = "migrations")]
+async fn change_migration(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -98,8 +95,8 @@ pub(crate) async fn change_migration(
 }
 
 /// Starts recurring synchronisation of all users who have not been switched over.
-#[utoipa::path(post, path = "/migrations/{id}/start", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
-pub(crate) async fn start_migration(
+#[operation(POST "/migrations/{id}/start", Full, tag = "migrations", responses((status = 204)))]
+async fn start_migration(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -109,8 +106,8 @@ pub(crate) async fn start_migration(
 }
 
 /// Stops all runs. The next run resumes where they stopped.
-#[utoipa::path(post, path = "/migrations/{id}/stop", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
-pub(crate) async fn stop_migration(
+#[operation(POST "/migrations/{id}/stop", Full, tag = "migrations", responses((status = 204)))]
+async fn stop_migration(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -121,8 +118,8 @@ pub(crate) async fn stop_migration(
 
 /// Finishes a migration. Its passwords are deleted, its reports are kept, and mail for all its
 /// users is delivered locally.
-#[utoipa::path(post, path = "/migrations/{id}/finish", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
-pub(crate) async fn finish_migration(
+#[operation(POST "/migrations/{id}/finish", Full, tag = "migrations", responses((status = 204)))]
+async fn finish_migration(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -132,8 +129,8 @@ pub(crate) async fn finish_migration(
 }
 
 /// Removes a migration with its passwords and reports. Migrated data is kept.
-#[utoipa::path(delete, path = "/migrations/{id}", tag = "migrations", params(("id" = Uuid, Path)), responses((status = 204)))]
-pub(crate) async fn remove_migration(
+#[operation(DELETE "/migrations/{id}", Full, tag = "migrations", responses((status = 204)))]
+async fn remove_migration(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -11,6 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_api_macros::operation;
 use posthouse_auth::{AuthError, Step};
 use posthouse_http::{Negotiation, Peer};
 
@@ -49,7 +50,7 @@ pub(super) fn is_offered(context: &HttpContext, peer: &Peer) -> bool {
 
 /// Signs in with a Kerberos ticket (RFC 4559), or with NTLM if it is enabled. A request without a
 /// token receives a challenge.
-#[utoipa::path(get, path = "/session/negotiate", tag = "session",
+#[operation(GET "/session/negotiate", Anonymous, tag = "session",
     responses((status = 200, body = WhoAmI), (status = 401, description = "Token wanted, or refused")))]
 pub(crate) async fn negotiate(
     State(context): State<Arc<HttpContext>>,

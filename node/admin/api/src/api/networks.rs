@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 use posthouse_directory::{NetworkGroup, network_group_names};
 
@@ -29,16 +30,15 @@ fn view(context: &HttpContext, name: String, group: NetworkGroup) -> NetworkGrou
 }
 
 /// Lists the network groups.
-#[utoipa::path(get, path = "/networks", tag = "settings", responses((status = 200, body = NetworkGroups)))]
-pub(crate) async fn list_networks(State(context): State<Arc<HttpContext>>) -> Json<NetworkGroups> {
+#[operation(GET "/networks", Read, tag = "settings")]
+async fn list_networks(State(context): State<Arc<HttpContext>>) -> Json<NetworkGroups> {
     let groups = context.directory.network_groups().into_iter();
     Json(NetworkGroups { items: groups.map(|(name, group)| view(&context, name, group)).collect() })
 }
 
 /// Creates or replaces a network group.
-#[utoipa::path(put, path = "/networks/{name}", tag = "settings", params(("name" = String, Path)),
-    request_body = NetworkGroupInput, responses((status = 200, body = NetworkGroupView)))]
-pub(crate) async fn put_networks(
+#[operation(PUT "/networks/{name}", Full, tag = "settings")]
+async fn put_networks(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(name): PathParams<String>,
@@ -57,9 +57,8 @@ pub(crate) async fn put_networks(
 }
 
 /// Removes a network group. The group must not be in use.
-#[utoipa::path(delete, path = "/networks/{name}", tag = "settings", params(("name" = String, Path)),
-    responses((status = 204)))]
-pub(crate) async fn remove_networks(
+#[operation(DELETE "/networks/{name}", Full, tag = "settings", responses((status = 204)))]
+async fn remove_networks(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(name): PathParams<String>,

@@ -8,6 +8,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_directory::{AccountKind, AccountOrigin, Change, Person};
 use uuid::Uuid;
 
@@ -18,9 +19,9 @@ use crate::{Caller, HttpContext, Problem, problem::PathParams};
 pub(super) const JPEG_MAGIC: &[u8] = &[0xff, 0xd8, 0xff];
 
 /// Returns a user's photo.
-#[utoipa::path(get, path = "/users/{id}/photo", tag = "users", params(("id" = Uuid, Path)),
+#[operation(GET "/users/{id}/photo", SeeAccounts, tag = "users",
     responses((status = 200, content_type = "image/jpeg", body = Vec<u8>)))]
-pub(crate) async fn get_photo(
+async fn get_photo(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -33,10 +34,10 @@ pub(crate) async fn get_photo(
 }
 
 /// Sets the photo of a local user: a JPEG of at most 100 KiB.
-#[utoipa::path(put, path = "/users/{id}/photo", tag = "users", params(("id" = Uuid, Path)),
+#[operation(PUT "/users/{id}/photo", ChangeAccounts, tag = "users",
     request_body(content_type = "application/octet-stream", content = Vec<u8>),
     responses((status = 204, description = "Set")))]
-pub(crate) async fn put_photo(
+async fn put_photo(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -54,9 +55,9 @@ pub(crate) async fn put_photo(
 }
 
 /// Removes the photo of a local user.
-#[utoipa::path(delete, path = "/users/{id}/photo", tag = "users", params(("id" = Uuid, Path)),
+#[operation(DELETE "/users/{id}/photo", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_photo(
+async fn remove_photo(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ProxyInput, ProxyView};
 use posthouse_auth::ProxyGrant;
 use posthouse_directory::{AccountId, DomainId};
@@ -12,8 +13,8 @@ use super::{accounts, networks};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// Lists the accounts that may act as other users.
-#[utoipa::path(get, path = "/proxies", tag = "sign-on", responses((status = 200, body = [ProxyView])))]
-pub(crate) async fn list_proxies(State(context): State<Arc<HttpContext>>) -> Json<Vec<ProxyView>> {
+#[operation(GET "/proxies", Read, tag = "sign-on")]
+async fn list_proxies(State(context): State<Arc<HttpContext>>) -> Json<Vec<ProxyView>> {
     let named = |id: &Uuid| context.directory.account(AccountId(*id)).map(|one| one.name.clone());
     let view = |(id, grant): (AccountId, ProxyGrant)| {
         let account = context.directory.account(id)?;
@@ -38,9 +39,9 @@ pub(crate) async fn list_proxies(State(context): State<Arc<HttpContext>>) -> Jso
 
 /// Lets a user, or the members of a group, sign in as other users with a SASL authorization
 /// identity. Every use is recorded in the audit log.
-#[utoipa::path(put, path = "/proxies/{id}", tag = "sign-on", params(("id" = Uuid, Path)),
-    request_body = ProxyInput, responses((status = 204, description = "Granted")))]
-pub(crate) async fn grant_proxy(
+#[operation(PUT "/proxies/{id}", Full, tag = "sign-on",
+    responses((status = 204, description = "Granted")))]
+async fn grant_proxy(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -68,9 +69,9 @@ pub(crate) async fn grant_proxy(
 }
 
 /// Revokes the right to act as other users.
-#[utoipa::path(delete, path = "/proxies/{id}", tag = "sign-on", params(("id" = Uuid, Path)),
+#[operation(DELETE "/proxies/{id}", Full, tag = "sign-on",
     responses((status = 204, description = "Taken back")))]
-pub(crate) async fn revoke_proxy(
+async fn revoke_proxy(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

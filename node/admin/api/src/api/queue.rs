@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueEntry, QueueRecipient};
 use posthouse_cluster::GroupId;
 use posthouse_directory::Change;
@@ -119,9 +120,8 @@ pub(crate) async fn entries(
 }
 
 /// Lists the queue in order of arrival.
-#[utoipa::path(get, path = "/queue", tag = "queue", params(QueuePage),
-    responses((status = 200, body = Vec<QueueEntry>)))]
-pub(crate) async fn list_queue(
+#[operation(GET "/queue", Read, tag = "queue")]
+async fn list_queue(
     State(context): State<Arc<HttpContext>>,
     Params(page): Params<QueuePage>,
 ) -> Result<Json<Vec<QueueEntry>>, Problem> {
@@ -131,8 +131,9 @@ pub(crate) async fn list_queue(
 }
 
 /// Retries all queued messages now.
-#[utoipa::path(post, path = "/queue/retry", tag = "queue", responses((status = 204, description = "Due now")))]
-pub(crate) async fn retry_queue(
+#[operation(POST "/queue/retry", Full, without_quorum, tag = "queue",
+    responses((status = 204, description = "Due now")))]
+async fn retry_queue(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
@@ -144,9 +145,9 @@ pub(crate) async fn retry_queue(
 }
 
 /// Retries one queued message now.
-#[utoipa::path(post, path = "/queue/{id}/retry", tag = "queue", params(("id" = u64, Path)),
+#[operation(POST "/queue/{id}/retry", Full, without_quorum, tag = "queue",
     responses((status = 204, description = "Due now")))]
-pub(crate) async fn retry_entry(
+async fn retry_entry(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<u64>,
@@ -159,9 +160,9 @@ pub(crate) async fn retry_entry(
 }
 
 /// Deletes a message from the queue. The message is lost, and no bounce is sent.
-#[utoipa::path(delete, path = "/queue/{id}", tag = "queue", params(("id" = u64, Path)),
+#[operation(DELETE "/queue/{id}", Full, without_quorum, tag = "queue",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_entry(
+async fn remove_entry(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<u64>,

@@ -7,6 +7,7 @@ mod types;
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     ItemSelectionInput, MailboxAuditList, RecoverableFolderList, RecoverableItemList,
     RecoveryResultView,
@@ -24,9 +25,8 @@ use crate::{
 };
 
 /// Lists the recoverable items in the caller's mailbox.
-#[utoipa::path(get, path = "/session/bin", operation_id = "own_bin", tag = "session", params(RecoverableItemQuery),
-    responses((status = 200, body = RecoverableItemList)))]
-pub(crate) async fn own_recoverable_items(
+#[operation(GET "/session/bin", Authenticated, operation_id = "own_bin", tag = "session")]
+async fn own_recoverable_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -36,9 +36,9 @@ pub(crate) async fn own_recoverable_items(
 }
 
 /// Lists the folders of the caller's mailbox that have recoverable items.
-#[utoipa::path(get, path = "/session/bin/folders", operation_id = "own_bin_folders", tag = "session",
-    responses((status = 200, body = RecoverableFolderList)))]
-pub(crate) async fn own_recoverable_folders(
+#[operation(GET "/session/bin/folders", Authenticated, operation_id = "own_bin_folders",
+    tag = "session")]
+async fn own_recoverable_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -48,9 +48,9 @@ pub(crate) async fn own_recoverable_folders(
 
 /// Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
 /// fit. The request can safely be repeated.
-#[utoipa::path(post, path = "/session/bin/recover", operation_id = "own_bin_recover", tag = "session",
-    request_body = ItemSelectionInput, responses((status = 200, body = RecoveryResultView)))]
-pub(crate) async fn recover_own_items(
+#[operation(POST "/session/bin/recover", Authenticated, operation_id = "own_bin_recover",
+    tag = "session")]
+async fn recover_own_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -60,9 +60,8 @@ pub(crate) async fn recover_own_items(
 }
 
 /// Returns the mailbox audit log of the caller: who moved or deleted messages.
-#[utoipa::path(get, path = "/session/trail", operation_id = "own_trail", tag = "session", params(MailboxAuditParams),
-    responses((status = 200, body = MailboxAuditList)))]
-pub(crate) async fn own_mailbox_audit_log(
+#[operation(GET "/session/trail", Authenticated, operation_id = "own_trail", tag = "session")]
+async fn own_mailbox_audit_log(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,
@@ -72,9 +71,8 @@ pub(crate) async fn own_mailbox_audit_log(
 }
 
 /// Lists the recoverable items in a mailbox. The access is recorded in the audit log.
-#[utoipa::path(get, path = "/users/{id}/bin", operation_id = "user_bin", tag = "users", params(("id" = Uuid, Path), RecoverableItemQuery),
-    responses((status = 200, body = RecoverableItemList)))]
-pub(crate) async fn user_recoverable_items(
+#[operation(GET "/users/{id}/bin", ChangeAccounts, operation_id = "user_bin", tag = "users")]
+async fn user_recoverable_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -84,9 +82,9 @@ pub(crate) async fn user_recoverable_items(
 }
 
 /// Lists the folders of a mailbox that have recoverable items.
-#[utoipa::path(get, path = "/users/{id}/bin/folders", operation_id = "user_bin_folders", tag = "users", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RecoverableFolderList)))]
-pub(crate) async fn user_recoverable_folders(
+#[operation(GET "/users/{id}/bin/folders", ChangeAccounts, operation_id = "user_bin_folders",
+    tag = "users")]
+async fn user_recoverable_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -96,9 +94,9 @@ pub(crate) async fn user_recoverable_folders(
 
 /// Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
 /// request can safely be repeated.
-#[utoipa::path(post, path = "/users/{id}/bin/recover", operation_id = "user_bin_recover", tag = "users", params(("id" = Uuid, Path)),
-    request_body = ItemSelectionInput, responses((status = 200, body = RecoveryResultView)))]
-pub(crate) async fn recover_user_items(
+#[operation(POST "/users/{id}/bin/recover", ChangeAccounts, operation_id = "user_bin_recover",
+    tag = "users")]
+async fn recover_user_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -109,9 +107,9 @@ pub(crate) async fn recover_user_items(
 
 /// Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
 /// mailbox.
-#[utoipa::path(post, path = "/users/{id}/bin/erase", operation_id = "user_bin_erase", tag = "users", params(("id" = Uuid, Path)),
-    request_body = ItemSelectionInput, responses((status = 200, body = RecoveryResultView)))]
-pub(crate) async fn erase_user_items(
+#[operation(POST "/users/{id}/bin/erase", ChangeAccounts, operation_id = "user_bin_erase",
+    tag = "users")]
+async fn erase_user_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -122,9 +120,8 @@ pub(crate) async fn erase_user_items(
 
 /// Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
 /// in the audit log.
-#[utoipa::path(get, path = "/users/{id}/trail", operation_id = "user_trail", tag = "users", params(("id" = Uuid, Path), MailboxAuditParams),
-    responses((status = 200, body = MailboxAuditList)))]
-pub(crate) async fn user_mailbox_audit_log(
+#[operation(GET "/users/{id}/trail", ChangeAccounts, operation_id = "user_trail", tag = "users")]
+async fn user_mailbox_audit_log(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView,
 };
@@ -97,9 +98,8 @@ async fn set(
 
 /// Signs in to the configured relay host, checks whether it accepts a recipient and returns the
 /// SMTP transcript. No mail is sent.
-#[utoipa::path(post, path = "/relay/test", tag = "settings", request_body = RelayTestInput,
-    responses((status = 200, body = RelayTest)))]
-pub(crate) async fn test_relay(
+#[operation(POST "/relay/test", Full, without_quorum, tag = "settings")]
+async fn test_relay(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<RelayTestInput>,
@@ -132,9 +132,8 @@ fn is_address(text: &str) -> bool {
 
 /// Returns the server that receives mail for a domain's recipients who are not local (split-domain
 /// routing).
-#[utoipa::path(get, path = "/domains/{id}/elsewhere", operation_id = "get_elsewhere", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RelayView)))]
-pub(crate) async fn get_split_domain_host(
+#[operation(GET "/domains/{id}/elsewhere", Full, operation_id = "get_elsewhere", tag = "domains")]
+async fn get_split_domain_host(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -145,9 +144,8 @@ pub(crate) async fn get_split_domain_host(
 
 /// Sets the server that receives mail for a domain's recipients who are not local, for a migration
 /// or for a backup MX.
-#[utoipa::path(put, path = "/domains/{id}/elsewhere", operation_id = "set_elsewhere", tag = "domains", params(("id" = Uuid, Path)),
-    request_body = RelayInput, responses((status = 200, body = RelayView)))]
-pub(crate) async fn set_split_domain_host(
+#[operation(PUT "/domains/{id}/elsewhere", Full, operation_id = "set_elsewhere", tag = "domains")]
+async fn set_split_domain_host(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -171,18 +169,15 @@ pub(crate) async fn set_split_domain_host(
 }
 
 /// Returns the default relay host for outbound mail.
-#[utoipa::path(get, path = "/relay", tag = "settings", responses((status = 200, body = RelayView)))]
-pub(crate) async fn get_relay(
-    State(context): State<Arc<HttpContext>>,
-) -> Result<Json<RelayView>, Problem> {
+#[operation(GET "/relay", Full, tag = "settings")]
+async fn get_relay(State(context): State<Arc<HttpContext>>) -> Result<Json<RelayView>, Problem> {
     Ok(view(context.directory.configured_relay(None)?))
 }
 
 /// Sets the default relay host for outbound mail. It applies to all senders whose domain has no
 /// relay host of its own.
-#[utoipa::path(put, path = "/relay", tag = "settings", request_body = RelayInput,
-    responses((status = 200, body = RelayView)))]
-pub(crate) async fn set_relay(
+#[operation(PUT "/relay", Full, tag = "settings")]
+async fn set_relay(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<RelayInput>,
@@ -191,9 +186,8 @@ pub(crate) async fn set_relay(
 }
 
 /// Returns the relay host for a domain's senders.
-#[utoipa::path(get, path = "/domains/{id}/relay", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RelayView)))]
-pub(crate) async fn get_domain_relay(
+#[operation(GET "/domains/{id}/relay", Full, tag = "domains")]
+async fn get_domain_relay(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -203,9 +197,8 @@ pub(crate) async fn get_domain_relay(
 }
 
 /// Sets the relay host for a domain's senders.
-#[utoipa::path(put, path = "/domains/{id}/relay", tag = "domains", params(("id" = Uuid, Path)),
-    request_body = RelayInput, responses((status = 200, body = RelayView)))]
-pub(crate) async fn set_domain_relay(
+#[operation(PUT "/domains/{id}/relay", Full, tag = "domains")]
+async fn set_domain_relay(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

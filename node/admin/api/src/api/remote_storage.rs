@@ -1,6 +1,7 @@
 //! Tests a directory, network share or S3 bucket before it is put to use.
 
 use axum::Json;
+use posthouse_api_macros::operation;
 use posthouse_remote_storage::{StorageErrorKind, StorageLocation};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -55,9 +56,8 @@ async fn run_test(input: StorageTestInput) -> posthouse_remote_storage::Result<u
 }
 
 /// Tests a storage location from this node. Nothing is saved.
-#[utoipa::path(post, path = "/places/trial", operation_id = "try_place", tag = "backups", request_body = StorageTestInput,
-    responses((status = 200, body = StorageTestResult)))]
-pub(crate) async fn test_storage(Input(input): Input<StorageTestInput>) -> Json<StorageTestResult> {
+#[operation(POST "/places/trial", Full, operation_id = "try_place", tag = "backups")]
+async fn test_storage(Input(input): Input<StorageTestInput>) -> Json<StorageTestResult> {
     Json(match run_test(input).await {
         Ok(entries) => StorageTestResult { entries, ..StorageTestResult::default() },
         Err(error) => StorageTestResult {

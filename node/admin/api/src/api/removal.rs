@@ -8,6 +8,7 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_api_types::{MailboxTransferView, RemovalView};
 use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, MailboxTransfer,
@@ -92,10 +93,9 @@ fn conflict(code: &str, message: String) -> Problem {
 /// With `mail_to`, the account is disabled immediately and removed once the target user has all
 /// messages. The user's `successor` field shows the progress. If the request is repeated with a
 /// different `mail_to`, that user receives the remainder.
-#[utoipa::path(delete, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path), RemovalParams),
-    responses((status = 200, body = RemovalView, description = "With `dry_run`; or the account is not removed yet"),
-        (status = 204, description = "Removed")))]
-pub(crate) async fn remove_user(
+#[operation(DELETE "/users/{id}", ChangeAccounts, tag = "users",
+    responses((status = 200, body = RemovalView, description = "With `dry_run`; or the account is not removed yet"), (status = 204, description = "Removed")))]
+async fn remove_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ResolutionView, StepView, TargetView};
 use posthouse_directory::DeliveryTarget;
 use posthouse_retention::retained::FormerAddresses;
@@ -21,9 +22,8 @@ pub(crate) struct ResolveParams {
 }
 
 /// Shows step by step where mail for an address is delivered.
-#[utoipa::path(get, path = "/resolve", tag = "addresses", params(ResolveParams),
-    responses((status = 200, body = ResolutionView)))]
-pub(crate) async fn resolve_address(
+#[operation(GET "/resolve", SeeAccounts, tag = "addresses")]
+async fn resolve_address(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(query): Params<ResolveParams>,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 use posthouse_directory::{
     Account, AccountId, AccountKind, BookingPolicy, Change, ResourceInfo, ResourceKind,
@@ -99,9 +100,8 @@ fn resource_view(context: &HttpContext, caller: &Caller, account: &Account) -> R
 }
 
 /// Lists resources.
-#[utoipa::path(get, path = "/resources", tag = "resources", params(Page),
-    responses((status = 200, body = ResourcePage)))]
-pub(crate) async fn list_resources(
+#[operation(GET "/resources", SeeAccounts, tag = "resources")]
+async fn list_resources(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
@@ -112,9 +112,8 @@ pub(crate) async fn list_resources(
 }
 
 /// Returns a resource.
-#[utoipa::path(get, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
-    responses((status = 200, body = ResourceView)))]
-pub(crate) async fn get_resource(
+#[operation(GET "/resources/{id}", SeeAccounts, tag = "resources")]
+async fn get_resource(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -125,9 +124,9 @@ pub(crate) async fn get_resource(
 
 /// Creates a room or a piece of equipment. It receives mail only if it has an address and a
 /// manager.
-#[utoipa::path(post, path = "/resources", tag = "resources", request_body = ResourceInput,
+#[operation(POST "/resources", ChangeAccounts, tag = "resources",
     responses((status = 201, body = ResourceView)))]
-pub(crate) async fn create_resource(
+async fn create_resource(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ResourceInput>,
@@ -141,9 +140,8 @@ pub(crate) async fn create_resource(
 
 /// Updates a resource. For one from an external directory, only the managers, bookers, addresses,
 /// description and address book visibility can be changed.
-#[utoipa::path(put, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
-    request_body = ResourceInput, responses((status = 200, body = ResourceView)))]
-pub(crate) async fn update_resource(
+#[operation(PUT "/resources/{id}", ChangeAccounts, tag = "resources")]
+async fn update_resource(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -158,9 +156,9 @@ pub(crate) async fn update_resource(
 }
 
 /// Removes a resource. One from an external directory is recreated by the next full sync.
-#[utoipa::path(delete, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
+#[operation(DELETE "/resources/{id}", ChangeAccounts, tag = "resources",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_resource(
+async fn remove_resource(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -177,9 +175,8 @@ pub(crate) async fn remove_resource(
 }
 
 /// Sets the managers of a resource.
-#[utoipa::path(put, path = "/resources/{id}/managers", tag = "resources", params(("id" = Uuid, Path)),
-    request_body = ManagersInput, responses((status = 200, body = ResourceView)))]
-pub(crate) async fn set_managers(
+#[operation(PUT "/resources/{id}/managers", ChangeAccounts, tag = "resources")]
+async fn set_managers(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

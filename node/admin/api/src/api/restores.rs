@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{RestoreList, SavedFolders};
 use posthouse_backup::restore::{
     RestoreChangePage, RestoreRequest, RestoreService, RestoreView,
@@ -64,9 +65,8 @@ fn restores(context: &HttpContext) -> RestoreService {
 }
 
 /// Lists the mailboxes in a restore point.
-#[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes", tag = "backups",
-    params(("id" = Uuid, Path), ("point" = u64, Path), BrowseParams), responses((status = 200, body = SavedMailboxPage)))]
-pub(crate) async fn saved_mailboxes(
+#[operation(GET "/backup-plans/{id}/points/{point}/mailboxes", Full, tag = "backups")]
+async fn saved_mailboxes(
     State(context): State<Arc<HttpContext>>,
     PathParams((plan, point)): PathParams<(Uuid, u64)>,
     Params(page): Params<BrowseParams>,
@@ -78,10 +78,9 @@ pub(crate) async fn saved_mailboxes(
 
 /// Lists the folders, calendars and address books of a mailbox in a restore point. The access is
 /// recorded in the audit log.
-#[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/folders", tag = "backups",
-    params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path)),
-    responses((status = 200, body = SavedFolders)))]
-pub(crate) async fn saved_folders(
+#[operation(GET "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/folders", Full,
+    tag = "backups")]
+async fn saved_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((plan, id, mailbox)): PathParams<(Uuid, u64, Uuid)>,
@@ -99,10 +98,10 @@ pub(crate) async fn saved_folders(
 
 /// Lists the senders and subjects of a mailbox's items in a restore point. The access is recorded
 /// in the audit log.
-#[utoipa::path(get, path = "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items", tag = "backups",
-    params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path), FolderParams, BrowseParams),
-    responses((status = 200, body = SavedItemPage)))]
-pub(crate) async fn saved_items(
+#[operation(GET "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items", Full,
+    tag = "backups",
+    params(("id" = Uuid, Path), ("point" = u64, Path), ("mailbox" = Uuid, Path), FolderParams, BrowseParams))]
+async fn saved_items(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((plan, id, mailbox)): PathParams<(Uuid, u64, Uuid)>,
@@ -121,15 +120,14 @@ pub(crate) async fn saved_items(
 }
 
 /// Lists the restores of the last 30 days, without their preview rows.
-#[utoipa::path(get, path = "/restores", tag = "backups", responses((status = 200, body = RestoreList)))]
-pub(crate) async fn list_restores(State(context): State<Arc<HttpContext>>) -> Json<RestoreList> {
+#[operation(GET "/restores", Full, tag = "backups")]
+async fn list_restores(State(context): State<Arc<HttpContext>>) -> Json<RestoreList> {
     Json(RestoreList { items: restores(&context).list() })
 }
 
 /// Prepares the preview of a restore. No mailbox is changed until the restore is started.
-#[utoipa::path(post, path = "/restores", tag = "backups", request_body = RestoreRequest,
-    responses((status = 201, body = RestoreView)))]
-pub(crate) async fn prepare_restore(
+#[operation(POST "/restores", Full, tag = "backups", responses((status = 201, body = RestoreView)))]
+async fn prepare_restore(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(order): Input<RestoreRequest>,
@@ -138,9 +136,8 @@ pub(crate) async fn prepare_restore(
 }
 
 /// Returns a restore with its preview, progress or report.
-#[utoipa::path(get, path = "/restores/{id}", tag = "backups", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RestoreView)))]
-pub(crate) async fn get_restore(
+#[operation(GET "/restores/{id}", Full, tag = "backups")]
+async fn get_restore(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<RestoreView>, Problem> {
@@ -149,9 +146,8 @@ pub(crate) async fn get_restore(
 
 /// Lists, item by item, what a restore would change in one folder of its preview. The access is
 /// recorded in the audit log.
-#[utoipa::path(get, path = "/restores/{id}/changes", tag = "backups", params(("id" = Uuid, Path), PreviewRowParams),
-    responses((status = 200, body = RestoreChangePage)))]
-pub(crate) async fn restore_changes(
+#[operation(GET "/restores/{id}/changes", Full, tag = "backups")]
+async fn restore_changes(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -163,9 +159,8 @@ pub(crate) async fn restore_changes(
 
 /// Starts a previewed restore. Items that have been added or changed since the preview are left
 /// untouched.
-#[utoipa::path(post, path = "/restores/{id}/start", tag = "backups", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RestoreView)))]
-pub(crate) async fn start_restore(
+#[operation(POST "/restores/{id}/start", Full, tag = "backups")]
+async fn start_restore(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -174,9 +169,8 @@ pub(crate) async fn start_restore(
 }
 
 /// Cancels a restore. Items that have already been restored are kept.
-#[utoipa::path(post, path = "/restores/{id}/cancel", tag = "backups", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RestoreView)))]
-pub(crate) async fn cancel_restore(
+#[operation(POST "/restores/{id}/cancel", Full, tag = "backups")]
+async fn cancel_restore(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{StreamExt, stream};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     MailboxTransferView, RetainedMailboxPage, RetainedMailboxView, TransferTargetInput, UserInput,
     UserView,
@@ -106,8 +107,8 @@ async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(
 }
 
 /// Lists the retained mailboxes of removed users, 200 per page.
-#[utoipa::path(get, path = "/kept-mailboxes", operation_id = "list_kept", tag = "keeping", params(ListParams), responses((status = 200, body = RetainedMailboxPage)))]
-pub(crate) async fn list_retained_mailboxes(
+#[operation(GET "/kept-mailboxes", SeeAccounts, operation_id = "list_kept", tag = "keeping")]
+async fn list_retained_mailboxes(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<ListParams>,
@@ -135,9 +136,8 @@ pub(crate) async fn list_retained_mailboxes(
 }
 
 /// Returns a retained mailbox.
-#[utoipa::path(get, path = "/kept-mailboxes/{id}", operation_id = "get_kept", tag = "keeping", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RetainedMailboxView)))]
-pub(crate) async fn get_retained_mailbox(
+#[operation(GET "/kept-mailboxes/{id}", SeeAccounts, operation_id = "get_kept", tag = "keeping")]
+async fn get_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -148,9 +148,9 @@ pub(crate) async fn get_retained_mailbox(
 
 /// Permanently erases a retained mailbox, including its recoverable items. The request is rejected
 /// while a hold covers the mailbox.
-#[utoipa::path(delete, path = "/kept-mailboxes/{id}", operation_id = "erase_kept", tag = "keeping", params(("id" = Uuid, Path)),
-    responses((status = 204, description = "Erased")))]
-pub(crate) async fn erase_retained_mailbox(
+#[operation(DELETE "/kept-mailboxes/{id}", ChangeAccounts, operation_id = "erase_kept",
+    tag = "keeping", responses((status = 204, description = "Erased")))]
+async fn erase_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -164,9 +164,9 @@ pub(crate) async fn erase_retained_mailbox(
 /// subfolders. It leaves the list once all messages have been transferred. If the request is
 /// repeated before then with a different user, that user receives the remainder. The request is
 /// rejected while a hold covers the mailbox.
-#[utoipa::path(post, path = "/kept-mailboxes/{id}/give", operation_id = "give_kept", tag = "keeping", params(("id" = Uuid, Path)),
-    request_body = TransferTargetInput, responses((status = 200, body = MailboxTransferView)))]
-pub(crate) async fn transfer_retained_mailbox(
+#[operation(POST "/kept-mailboxes/{id}/give", ChangeAccounts, operation_id = "give_kept",
+    tag = "keeping")]
+async fn transfer_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -190,9 +190,9 @@ pub(crate) async fn transfer_retained_mailbox(
 
 /// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
 /// contacts.
-#[utoipa::path(post, path = "/kept-mailboxes/{id}/user", operation_id = "revive_kept", tag = "keeping", params(("id" = Uuid, Path)),
-    request_body = UserInput, responses((status = 201, body = UserView)))]
-pub(crate) async fn reconnect_retained_mailbox(
+#[operation(POST "/kept-mailboxes/{id}/user", ChangeAccounts, operation_id = "revive_kept",
+    tag = "keeping", responses((status = 201, body = UserView)))]
+async fn reconnect_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -209,9 +209,9 @@ pub(crate) async fn reconnect_retained_mailbox(
 }
 
 /// Lists the mail folders of a retained mailbox. The access is recorded in the audit log.
-#[utoipa::path(get, path = "/kept-mailboxes/{id}/folders", operation_id = "kept_folders", tag = "keeping", params(("id" = Uuid, Path)),
-    responses((status = 200, body = [RetainedFolder])))]
-pub(crate) async fn list_retained_folders(
+#[operation(GET "/kept-mailboxes/{id}/folders", ChangeAccounts, operation_id = "kept_folders",
+    tag = "keeping")]
+async fn list_retained_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -238,9 +238,9 @@ async fn describe_folder(
 
 /// Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
 /// sender and recipients. The access is recorded in the audit log.
-#[utoipa::path(get, path = "/kept-mailboxes/{id}/folders/{folder}", operation_id = "kept_messages", tag = "keeping",
-    params(("id" = Uuid, Path), ("folder" = u64, Path), ListParams), responses((status = 200, body = RetainedMessagePage)))]
-pub(crate) async fn list_retained_messages(
+#[operation(GET "/kept-mailboxes/{id}/folders/{folder}", ChangeAccounts,
+    operation_id = "kept_messages", tag = "keeping")]
+async fn list_retained_messages(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, folder)): PathParams<(Uuid, u64)>,
@@ -269,9 +269,9 @@ async fn read(
 }
 
 /// Returns a message of a retained mailbox as text. The access is recorded in the audit log.
-#[utoipa::path(get, path = "/kept-mailboxes/{id}/folders/{folder}/{uid}", operation_id = "kept_message", tag = "keeping",
-    params(("id" = Uuid, Path), ("folder" = u64, Path), ("uid" = u32, Path)), responses((status = 200, body = RetainedMessage)))]
-pub(crate) async fn get_retained_message(
+#[operation(GET "/kept-mailboxes/{id}/folders/{folder}/{uid}", ChangeAccounts,
+    operation_id = "kept_message", tag = "keeping")]
+async fn get_retained_message(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(ids): PathParams<(Uuid, u64, u32)>,
@@ -283,10 +283,10 @@ pub(crate) async fn get_retained_message(
 
 /// Downloads a message of a retained mailbox as a file, with its attachments. The access is
 /// recorded in the audit log.
-#[utoipa::path(get, path = "/kept-mailboxes/{id}/folders/{folder}/{uid}/file", operation_id = "kept_file", tag = "keeping",
-    params(("id" = Uuid, Path), ("folder" = u64, Path), ("uid" = u32, Path)),
+#[operation(GET "/kept-mailboxes/{id}/folders/{folder}/{uid}/file", ChangeAccounts,
+    operation_id = "kept_file", tag = "keeping",
     responses((status = 200, description = "The message", content_type = "application/octet-stream")))]
-pub(crate) async fn download_retained_message(
+async fn download_retained_message(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(ids): PathParams<(Uuid, u64, u32)>,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_directory::{Change, RetentionPolicy, RetentionScope};
 use posthouse_retention::{
     RetentionError,
@@ -148,17 +149,16 @@ fn describe(rules: &RetentionPolicy) -> String {
 }
 
 /// Returns the default retention policy for all domains.
-#[utoipa::path(get, path = "/keeping", operation_id = "get_keeping", tag = "keeping", responses((status = 200, body = RetentionView)))]
-pub(crate) async fn get_retention(
+#[operation(GET "/keeping", SeeAccounts, operation_id = "get_keeping", tag = "keeping")]
+async fn get_retention(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<RetentionView>, Problem> {
     RetentionTarget::all().get(&context)
 }
 
 /// Sets the default retention policy for all domains.
-#[utoipa::path(put, path = "/keeping", operation_id = "put_keeping", tag = "keeping", params(DryRunParams), request_body = RetentionRules,
-    responses((status = 200, body = RetentionView)))]
-pub(crate) async fn put_retention(
+#[operation(PUT "/keeping", Full, operation_id = "put_keeping", tag = "keeping")]
+async fn put_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<DryRunParams>,
@@ -168,9 +168,9 @@ pub(crate) async fn put_retention(
 }
 
 /// Returns the retention policy of a domain.
-#[utoipa::path(get, path = "/domains/{id}/keeping", operation_id = "get_domain_keeping", tag = "keeping", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RetentionView)))]
-pub(crate) async fn get_domain_retention(
+#[operation(GET "/domains/{id}/keeping", SeeAccounts, operation_id = "get_domain_keeping",
+    tag = "keeping")]
+async fn get_domain_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -179,9 +179,9 @@ pub(crate) async fn get_domain_retention(
 }
 
 /// Sets the retention policy of a domain.
-#[utoipa::path(put, path = "/domains/{id}/keeping", operation_id = "put_domain_keeping", tag = "keeping", params(("id" = Uuid, Path), DryRunParams),
-    request_body = RetentionRules, responses((status = 200, body = RetentionView)))]
-pub(crate) async fn put_domain_retention(
+#[operation(PUT "/domains/{id}/keeping", Full, operation_id = "put_domain_keeping",
+    tag = "keeping")]
+async fn put_domain_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -192,9 +192,9 @@ pub(crate) async fn put_domain_retention(
 }
 
 /// Returns the retention policy of a user.
-#[utoipa::path(get, path = "/users/{id}/keeping", operation_id = "get_user_keeping", tag = "keeping", params(("id" = Uuid, Path)),
-    responses((status = 200, body = RetentionView)))]
-pub(crate) async fn get_user_retention(
+#[operation(GET "/users/{id}/keeping", SeeAccounts, operation_id = "get_user_keeping",
+    tag = "keeping")]
+async fn get_user_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -204,9 +204,9 @@ pub(crate) async fn get_user_retention(
 }
 
 /// Sets the retention policy of a user. Each value overrides that of the domain.
-#[utoipa::path(put, path = "/users/{id}/keeping", operation_id = "put_user_keeping", tag = "keeping", params(("id" = Uuid, Path), DryRunParams),
-    request_body = RetentionRules, responses((status = 200, body = RetentionView)))]
-pub(crate) async fn put_user_retention(
+#[operation(PUT "/users/{id}/keeping", ChangeAccounts, operation_id = "put_user_keeping",
+    tag = "keeping")]
+async fn put_user_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -218,8 +218,8 @@ pub(crate) async fn put_user_retention(
 }
 
 /// Returns the caller's effective retention policy.
-#[utoipa::path(get, path = "/session/keeping", operation_id = "own_keeping", tag = "keeping", responses((status = 200, body = RetentionRules)))]
-pub(crate) async fn own_retention(
+#[operation(GET "/session/keeping", Authenticated, operation_id = "own_keeping", tag = "keeping")]
+async fn own_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<RetentionRules>, Problem> {
@@ -232,14 +232,14 @@ pub(crate) async fn own_retention(
 }
 
 /// Returns the result of the last retention run.
-#[utoipa::path(get, path = "/clean-out", operation_id = "last_clean_out", tag = "keeping", responses((status = 200, body = ExpiryRun)))]
-pub(crate) async fn last_retention_run(State(context): State<Arc<HttpContext>>) -> Json<ExpiryRun> {
+#[operation(GET "/clean-out", Read, operation_id = "last_clean_out", tag = "keeping")]
+async fn last_retention_run(State(context): State<Arc<HttpContext>>) -> Json<ExpiryRun> {
     Json(cleaner(&context).last_run())
 }
 
 /// Starts a retention run within seconds, regardless of when the last one ran.
-#[utoipa::path(post, path = "/clean-out", operation_id = "begin_clean_out", tag = "keeping", responses((status = 200, body = ExpiryRun)))]
-pub(crate) async fn start_retention_run(
+#[operation(POST "/clean-out", Full, operation_id = "begin_clean_out", tag = "keeping")]
+async fn start_retention_run(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<ExpiryRun>, Problem> {

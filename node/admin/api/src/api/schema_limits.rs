@@ -44,7 +44,7 @@ const NUMBER_FIELDS: &[(&str, &str, u64, u64)] = &[
 ];
 
 /// Writes the limits into the document and returns the fields that it lacks.
-pub(super) fn add(document: &mut Value) -> Vec<String> {
+pub(crate) fn add(document: &mut Value) -> Vec<String> {
     let mut missing = Vec::new();
     let mut set = |schema: &str, name: &str, limits: &[(&str, u64)]| {
         let schema = &mut document["components"]["schemas"][schema];
@@ -79,19 +79,4 @@ fn field<'a>(schema: &'a mut Value, name: &str) -> Option<&'a mut Value> {
         return schema.get_mut("properties")?.get_mut(name);
     }
     schema.get_mut("allOf")?.as_array_mut()?.iter_mut().find_map(|part| field(part, name))
-}
-
-#[cfg(test)]
-mod tests {
-    use utoipa::OpenApi;
-
-    use super::*;
-
-    #[test]
-    fn every_limit_refers_to_an_existing_field() {
-        let mut document = serde_json::to_value(super::super::Document::openapi()).unwrap();
-        assert_eq!(add(&mut document), [""; 0]);
-        let name = &document["components"]["schemas"]["AccountInput"]["properties"]["name"];
-        assert_eq!(name["maxLength"], 256);
-    }
 }

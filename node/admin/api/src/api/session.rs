@@ -8,6 +8,8 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
+use posthouse_api_types::FailureView;
 use posthouse_api_types::RightsName;
 use posthouse_auth::{AuthError, DeviceKind, Identity, PasswordChangeError, SessionClient};
 use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights};
@@ -104,9 +106,9 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
 /// error code can be `second_factor` (also send the code), `password_expired` (also send a new
 /// password; the remedy states the password policy) or `password_expired_elsewhere` (the password
 /// can be changed only in the external directory).
-#[utoipa::path(post, path = "/session", operation_id = "sign_on", tag = "session", request_body = LoginInput,
+#[operation(POST "/session", Anonymous, without_quorum, operation_id = "sign_on", tag = "session",
     responses((status = 200, body = WhoAmI)))]
-pub(crate) async fn login(
+async fn login(
     State(context): State<Arc<HttpContext>>,
     peer: Peer,
     headers: HeaderMap,
@@ -255,28 +257,24 @@ fn cookie(token: &str, max_age: Option<u64>) -> String {
 }
 
 /// Returns the signed-in caller.
-#[utoipa::path(get, path = "/session", tag = "session", responses((status = 200, body = WhoAmI)))]
-pub(crate) async fn who_am_i(
-    State(context): State<Arc<HttpContext>>,
-    caller: Caller,
-) -> Json<WhoAmI> {
+#[operation(GET "/session", Authenticated, tag = "session")]
+async fn who_am_i(State(context): State<Arc<HttpContext>>, caller: Caller) -> Json<WhoAmI> {
     Json(view(&context, &caller))
 }
 
 /// Reports user activity, which resets the session's idle timer. Every operation that changes
 /// something also resets it, while read-only operations do not.
-#[utoipa::path(post, path = "/session/activity", tag = "session", responses((status = 204, description = "Noted")))]
-pub(crate) async fn activity() -> StatusCode {
+#[operation(POST "/session/activity", Authenticated, without_quorum, tag = "session",
+    responses((status = 204, description = "Noted")))]
+async fn activity() -> StatusCode {
     // The access middleware has already recorded the activity.
     StatusCode::NO_CONTENT
 }
 
 /// Signs out.
-#[utoipa::path(delete, path = "/session", operation_id = "sign_off", tag = "session", responses((status = 204, description = "Signed off")))]
-pub(crate) async fn logout(
-    State(context): State<Arc<HttpContext>>,
-    headers: HeaderMap,
-) -> Response {
+#[operation(DELETE "/session", Authenticated, without_quorum, operation_id = "sign_off",
+    tag = "session", responses((status = 204, description = "Signed off")))]
+async fn logout(State(context): State<Arc<HttpContext>>, headers: HeaderMap) -> Response {
     if let Some(token) = access::session_token(&headers) {
         context.auth.end_session(token).await;
     }
@@ -285,9 +283,8 @@ pub(crate) async fn logout(
 
 /// Lists the failed sign-ins to the caller's account, newest first, so that the user can detect
 /// attempts by others.
-#[utoipa::path(get, path = "/session/failures", tag = "session",
-    responses((status = 200, body = Vec<FailureView>)))]
-pub(crate) async fn own_failures(
+#[operation(GET "/session/failures", Authenticated, tag = "session")]
+async fn own_failures(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Json<Vec<FailureView>> {
@@ -340,9 +337,8 @@ pub(crate) struct OwnPasswordView {
 }
 
 /// Returns whether the caller's password can be changed here, and the requirements for a new one.
-#[utoipa::path(get, path = "/session/password", tag = "session",
-    responses((status = 200, body = OwnPasswordView)))]
-pub(crate) async fn own_password(
+#[operation(GET "/session/password", Authenticated, tag = "session")]
+async fn own_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<OwnPasswordView>, Problem> {
@@ -363,9 +359,9 @@ pub(crate) async fn own_password(
 /// Changes the caller's password, in the external directory if it is stored there and the source
 /// allows it. The current password is required, so that an unattended browser is not sufficient.
 /// All sessions of the account end, and this browser gets a new one.
-#[utoipa::path(put, path = "/session/password", tag = "session", request_body = OwnPassword,
+#[operation(PUT "/session/password", Authenticated, tag = "session",
     responses((status = 204, description = "Changed")))]
-pub(crate) async fn change_own_password(
+async fn change_own_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     peer: Peer,

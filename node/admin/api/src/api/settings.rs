@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_directory::{Change, SETTINGS, SettingChange, SettingSpec, SettingType, key};
 use serde_json::Value;
@@ -39,17 +40,14 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
 }
 
 /// Lists all settings.
-#[utoipa::path(get, path = "/settings", tag = "settings", responses((status = 200, body = Vec<SettingView>)))]
-pub(crate) async fn list_settings(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<Vec<SettingView>> {
+#[operation(GET "/settings", Read, tag = "settings")]
+async fn list_settings(State(context): State<Arc<HttpContext>>) -> Json<Vec<SettingView>> {
     Json(SETTINGS.iter().map(|spec| view(&context, spec)).collect())
 }
 
 /// Changes a setting.
-#[utoipa::path(put, path = "/settings/{name}", tag = "settings", params(("name" = String, Path)),
-    request_body = SettingInput, responses((status = 200, body = SettingView)))]
-pub(crate) async fn set_setting(
+#[operation(PUT "/settings/{name}", Full, tag = "settings")]
+async fn set_setting(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(name): PathParams<String>,

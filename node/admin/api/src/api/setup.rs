@@ -8,6 +8,7 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -23,13 +24,14 @@ pub(crate) struct SetupDone {
 }
 
 /// Reports that the set-up is complete.
-#[utoipa::path(get, path = "/setup", tag = "setup", responses((status = 200, body = SetupDone)))]
-pub(crate) async fn setup_state(State(context): State<Arc<HttpContext>>) -> Json<SetupDone> {
+#[operation(GET "/setup", Anonymous, tag = "setup")]
+async fn setup_state(State(context): State<Arc<HttpContext>>) -> Json<SetupDone> {
     Json(SetupDone { stage: "done", address: format!("https://{}/", context.host) })
 }
 
 /// Returns this OpenAPI document.
-#[utoipa::path(get, path = "/openapi.json", tag = "setup", responses((status = 200, description = "OpenAPI")))]
-pub(crate) async fn openapi_document() -> Response {
-    ([(header::CONTENT_TYPE, "application/json")], super::openapi()).into_response()
+#[operation(GET "/openapi.json", Authenticated, tag = "setup",
+    responses((status = 200, description = "OpenAPI")))]
+async fn openapi_document() -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], crate::openapi()).into_response()
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::ScriptText;
 use posthouse_directory::Change;
 use posthouse_filter::rules::{SieveScript, StoredScript, WEB_UI_SCRIPT, active_script, scripts};
@@ -44,15 +45,14 @@ async fn write(
 }
 
 /// Returns the global Sieve script, which runs before the scripts of domains and users.
-#[utoipa::path(get, path = "/script", tag = "mail", responses((status = 200, body = ScriptText)))]
-pub(crate) async fn get_script(State(context): State<Arc<HttpContext>>) -> Json<ScriptText> {
+#[operation(GET "/script", Read, tag = "mail")]
+async fn get_script(State(context): State<Arc<HttpContext>>) -> Json<ScriptText> {
     read(&context, Uuid::nil())
 }
 
 /// Sets the global Sieve script.
-#[utoipa::path(put, path = "/script", tag = "mail", request_body = ScriptText,
-    responses((status = 200, body = ScriptText)))]
-pub(crate) async fn put_script(
+#[operation(PUT "/script", Full, tag = "mail")]
+async fn put_script(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(ScriptText { text }): Input<ScriptText>,
@@ -61,9 +61,8 @@ pub(crate) async fn put_script(
 }
 
 /// Returns a domain's Sieve script, which runs before the scripts of its users.
-#[utoipa::path(get, path = "/domains/{id}/script", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = ScriptText)))]
-pub(crate) async fn get_domain_script(
+#[operation(GET "/domains/{id}/script", SeeAccounts, tag = "domains")]
+async fn get_domain_script(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -72,9 +71,8 @@ pub(crate) async fn get_domain_script(
 }
 
 /// Sets a domain's Sieve script.
-#[utoipa::path(put, path = "/domains/{id}/script", tag = "domains", params(("id" = Uuid, Path)),
-    request_body = ScriptText, responses((status = 200, body = ScriptText)))]
-pub(crate) async fn put_domain_script(
+#[operation(PUT "/domains/{id}/script", Full, tag = "domains")]
+async fn put_domain_script(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -5,6 +5,7 @@ pub(super) mod options;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     KindName, MappingInput, SourcePreview, SourceReport, SourceView, TlsName,
 };
@@ -247,15 +248,14 @@ async fn put(
 }
 
 /// Lists sources with their state.
-#[utoipa::path(get, path = "/sources", tag = "sources", responses((status = 200, body = Vec<SourceView>)))]
-pub(crate) async fn list_sources(State(context): State<Arc<HttpContext>>) -> Json<Vec<SourceView>> {
+#[operation(GET "/sources", Read, tag = "sources")]
+async fn list_sources(State(context): State<Arc<HttpContext>>) -> Json<Vec<SourceView>> {
     Json(context.directory.sources().iter().map(|spec| view(&context, spec)).collect())
 }
 
 /// Returns a source.
-#[utoipa::path(get, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
-    responses((status = 200, body = SourceView)))]
-pub(crate) async fn get_source(
+#[operation(GET "/sources/{id}", Read, tag = "sources")]
+async fn get_source(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceView>, Problem> {
@@ -263,9 +263,8 @@ pub(crate) async fn get_source(
 }
 
 /// Creates a source. It is synchronised immediately and kept up to date afterwards.
-#[utoipa::path(post, path = "/sources", tag = "sources", request_body = SourceInput,
-    responses((status = 201, body = SourceView)))]
-pub(crate) async fn create_source(
+#[operation(POST "/sources", Full, tag = "sources", responses((status = 201, body = SourceView)))]
+async fn create_source(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<SourceInput>,
@@ -274,9 +273,8 @@ pub(crate) async fn create_source(
 }
 
 /// Updates a source.
-#[utoipa::path(put, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
-    request_body = SourceInput, responses((status = 200, body = SourceView)))]
-pub(crate) async fn update_source(
+#[operation(PUT "/sources/{id}", Full, tag = "sources")]
+async fn update_source(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -287,9 +285,9 @@ pub(crate) async fn update_source(
 }
 
 /// Removes a source. Its accounts are disabled but not removed.
-#[utoipa::path(delete, path = "/sources/{id}", tag = "sources", params(("id" = Uuid, Path)),
+#[operation(DELETE "/sources/{id}", Full, tag = "sources",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_source(
+async fn remove_source(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -305,9 +303,8 @@ pub(crate) async fn remove_source(
 }
 
 /// Reads the described source and reports what would be mapped. This operation changes nothing.
-#[utoipa::path(post, path = "/sources/preview", tag = "sources", request_body = PreviewInput,
-    responses((status = 200, body = SourcePreview)))]
-pub(crate) async fn preview_source(
+#[operation(POST "/sources/preview", Full, without_quorum, tag = "sources")]
+async fn preview_source(
     State(context): State<Arc<HttpContext>>,
     Input(input): Input<PreviewInput>,
 ) -> Result<Json<SourcePreview>, Problem> {
@@ -316,9 +313,8 @@ pub(crate) async fn preview_source(
 }
 
 /// Synchronises a source now.
-#[utoipa::path(post, path = "/sources/{id}/sync", tag = "sources", params(("id" = Uuid, Path)),
-    responses((status = 200, body = SourceReport)))]
-pub(crate) async fn sync_source(
+#[operation(POST "/sources/{id}/sync", Full, tag = "sources")]
+async fn sync_source(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceReport>, Problem> {
@@ -328,9 +324,8 @@ pub(crate) async fn sync_source(
 
 /// Confirms the removal of the accounts that have disappeared from a source, and synchronises it.
 /// Those accounts are disabled.
-#[utoipa::path(post, path = "/sources/{id}/confirm", tag = "sources", params(("id" = Uuid, Path)),
-    responses((status = 200, body = SourceReport)))]
-pub(crate) async fn confirm_source(
+#[operation(POST "/sources/{id}/confirm", Full, tag = "sources")]
+async fn confirm_source(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{Counts, RaftGroup, Status, StatusProblem};
 use posthouse_auth::membership::HealthProblem;
 use posthouse_directory::{AccountFilter, UnreadableDocument};
@@ -18,8 +19,8 @@ const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlar
     The node then accepts mail again by itself, and sending servers retry.";
 
 /// Returns the status of the node.
-#[utoipa::path(get, path = "/status", tag = "status", responses((status = 200, body = Status)))]
-pub(crate) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
+#[operation(GET "/status", Read, tag = "status")]
+async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     let groups: Vec<RaftGroup> = (context.groups)().into_iter().map(RaftGroup::from).collect();
     let disk_free = free_space(&context).await;
     let ready = (context.ready)();

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{Template, TemplateView};
 use posthouse_directory::{AccountId, Change, name, new_id};
 use uuid::Uuid;
@@ -96,10 +97,8 @@ fn check_exists(context: &HttpContext, id: Uuid) -> Result<(), Problem> {
 }
 
 /// Lists templates.
-#[utoipa::path(get, path = "/templates", tag = "users", responses((status = 200, body = Vec<TemplateView>)))]
-pub(crate) async fn list_templates(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<Vec<TemplateView>> {
+#[operation(GET "/templates", SeeAccounts, tag = "users")]
+async fn list_templates(State(context): State<Arc<HttpContext>>) -> Json<Vec<TemplateView>> {
     let all = context.directory.get_all::<Template>().into_iter();
     let mut found: Vec<_> =
         all.map(|(id, template)| template_view(&context, id, template)).collect();
@@ -108,9 +107,8 @@ pub(crate) async fn list_templates(
 }
 
 /// Creates a template.
-#[utoipa::path(post, path = "/templates", tag = "users", request_body = Template,
-    responses((status = 201, body = TemplateView)))]
-pub(crate) async fn create_template(
+#[operation(POST "/templates", Full, tag = "users", responses((status = 201, body = TemplateView)))]
+async fn create_template(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<Template>,
@@ -121,9 +119,8 @@ pub(crate) async fn create_template(
 }
 
 /// Updates a template. Users that were created from it are not changed.
-#[utoipa::path(put, path = "/templates/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = Template,
-    responses((status = 200, body = TemplateView)))]
-pub(crate) async fn update_template(
+#[operation(PUT "/templates/{id}", Full, tag = "users")]
+async fn update_template(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -136,9 +133,9 @@ pub(crate) async fn update_template(
 }
 
 /// Removes a template.
-#[utoipa::path(delete, path = "/templates/{id}", tag = "users", params(("id" = Uuid, Path)),
+#[operation(DELETE "/templates/{id}", Full, tag = "users",
     responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_template(
+async fn remove_template(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{AllTimes, TimesInput, TimesView};
 use posthouse_directory::{EtrnServer, TimeRange, TimeSchedule};
 
@@ -17,16 +18,15 @@ fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
 }
 
 /// Lists the named time ranges.
-#[utoipa::path(get, path = "/times", tag = "settings", responses((status = 200, body = AllTimes)))]
-pub(crate) async fn list_times(State(context): State<Arc<HttpContext>>) -> Json<AllTimes> {
+#[operation(GET "/times", Read, tag = "settings")]
+async fn list_times(State(context): State<Arc<HttpContext>>) -> Json<AllTimes> {
     let all = context.directory.time_ranges().into_iter();
     Json(AllTimes { items: all.map(|(name, range)| view(&context, name, range)).collect() })
 }
 
 /// Creates or replaces a named time range.
-#[utoipa::path(put, path = "/times/{name}", tag = "settings", params(("name" = String, Path)),
-    request_body = TimesInput, responses((status = 200, body = TimesView)))]
-pub(crate) async fn put_times(
+#[operation(PUT "/times/{name}", Full, tag = "settings")]
+async fn put_times(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(name): PathParams<String>,
@@ -49,9 +49,8 @@ pub(crate) async fn put_times(
 }
 
 /// Removes a time range. The time range must not be in use.
-#[utoipa::path(delete, path = "/times/{name}", tag = "settings", params(("name" = String, Path)),
-    responses((status = 204)))]
-pub(crate) async fn remove_times(
+#[operation(DELETE "/times/{name}", Full, tag = "settings", responses((status = 204)))]
+async fn remove_times(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(name): PathParams<String>,

@@ -12,6 +12,7 @@ use axum::{
     http::{StatusCode, header},
     response::IntoResponse,
 };
+use posthouse_api_macros::operation;
 use posthouse_api_types::{HandshakeFailureView, OrdersView, StatusProblem, TlsInput, TlsView};
 use posthouse_auth::{CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_directory::{NodeInfo, key, parse_hosts};
@@ -36,17 +37,14 @@ fn handshake_failure_view(failure: HandshakeFailure, now: u64) -> HandshakeFailu
 }
 
 /// Returns the certificate that is presented to clients.
-#[utoipa::path(get, path = "/tls", tag = "settings", responses((status = 200, body = TlsView)))]
-pub(crate) async fn get_tls(
-    State(context): State<Arc<HttpContext>>,
-) -> Result<Json<TlsView>, Problem> {
+#[operation(GET "/tls", Read, tag = "settings")]
+async fn get_tls(State(context): State<Arc<HttpContext>>) -> Result<Json<TlsView>, Problem> {
     view(&context).map(Json)
 }
 
 /// Installs a certificate. All nodes use it within seconds.
-#[utoipa::path(put, path = "/tls", tag = "settings", request_body = TlsInput,
-    responses((status = 200, body = TlsView)))]
-pub(crate) async fn put_tls(
+#[operation(PUT "/tls", Full, tag = "settings")]
+async fn put_tls(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<TlsInput>,
@@ -80,8 +78,8 @@ pub(crate) async fn put_tls(
 }
 
 /// Reverts to certificates from the internal CA.
-#[utoipa::path(delete, path = "/tls", tag = "settings", responses((status = 200, body = TlsView)))]
-pub(crate) async fn remove_tls(
+#[operation(DELETE "/tls", Full, tag = "settings")]
+async fn remove_tls(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<TlsView>, Problem> {
@@ -119,9 +117,9 @@ fn check_acme_disabled(context: &HttpContext) -> Result<(), Problem> {
 }
 
 /// Downloads the certificate of the internal CA, for clients to trust.
-#[utoipa::path(get, path = "/tls/authority", tag = "settings",
+#[operation(GET "/tls/authority", Authenticated, tag = "settings",
     responses((status = 200, content_type = "application/x-pem-file", body = String)))]
-pub(crate) async fn get_tls_authority(
+async fn get_tls_authority(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<impl IntoResponse, Problem> {
     let ca = secret(&context, INTERNAL_CA_SECRET);

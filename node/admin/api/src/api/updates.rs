@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{FetchInput, OfferedUpdate, RoundInput, UpdateRound, UpdateStatus};
 use posthouse_directory::Change;
 use serde::{Deserialize, Serialize};
@@ -38,18 +39,17 @@ async fn audit(context: &HttpContext, caller: &Caller, text: String) {
 }
 
 /// Returns the releases of all nodes, the staged update and the status of the last rolling update.
-#[utoipa::path(get, path = "/updates", tag = "updates", responses((status = 200, body = UpdateStatus)))]
-pub(crate) async fn update_status(
+#[operation(GET "/updates", Read, tag = "updates")]
+async fn update_status(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<UpdateStatus>, Problem> {
     Ok(Json(context.updates.status().await?))
 }
 
 /// Uploads a chunk of an update, of at most 1 MiB. The signature is verified after the last chunk.
-#[utoipa::path(put, path = "/updates/file", tag = "updates", params(ChunkParams),
-    request_body(content_type = "application/octet-stream", content = Vec<u8>),
-    responses((status = 200, body = OfferedUpdate)))]
-pub(crate) async fn put_update_part(
+#[operation(PUT "/updates/file", Full, without_quorum, tag = "updates",
+    request_body(content_type = "application/octet-stream", content = Vec<u8>))]
+async fn put_update_part(
     State(context): State<Arc<HttpContext>>,
     Params(params): Params<ChunkParams>,
     chunk: Bytes,
@@ -58,9 +58,9 @@ pub(crate) async fn put_update_part(
 }
 
 /// Starts downloading an update from a web server. The update status shows the progress.
-#[utoipa::path(post, path = "/updates/fetch", tag = "updates", request_body = FetchInput,
+#[operation(POST "/updates/fetch", Full, without_quorum, tag = "updates",
     responses((status = 202, description = "Begun")))]
-pub(crate) async fn fetch_update(
+async fn fetch_update(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<FetchInput>,
@@ -76,9 +76,9 @@ pub(crate) async fn fetch_update(
 
 /// Starts a rolling update with the staged release. Nodes are updated one at a time, until the
 /// first failure.
-#[utoipa::path(post, path = "/updates/round", tag = "updates", request_body = RoundInput,
+#[operation(POST "/updates/round", Full, tag = "updates",
     responses((status = 202, body = UpdateRound)))]
-pub(crate) async fn begin_round(
+async fn begin_round(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<RoundInput>,
@@ -91,9 +91,9 @@ pub(crate) async fn begin_round(
 
 /// Stops the rolling update. A node that is being updated finishes, and the remaining nodes are
 /// left unchanged.
-#[utoipa::path(delete, path = "/updates/round", tag = "updates",
+#[operation(DELETE "/updates/round", Full, without_quorum, tag = "updates",
     responses((status = 204, description = "Stopped")))]
-pub(crate) async fn stop_round(
+async fn stop_round(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
@@ -103,8 +103,9 @@ pub(crate) async fn stop_round(
 }
 
 /// Reverts this node's machine to its previous working release immediately.
-#[utoipa::path(post, path = "/updates/revert", tag = "updates", responses((status = 202, body = Reverted)))]
-pub(crate) async fn revert_update(
+#[operation(POST "/updates/revert", Full, without_quorum, tag = "updates",
+    responses((status = 202, body = Reverted)))]
+async fn revert_update(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<(StatusCode, Json<Reverted>), Problem> {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{PersonView, RightsName, UserView};
 use posthouse_directory::{Account, AccountKind, Change, ChangeError, ChangeRefusedError, User};
 use serde::Deserialize;
@@ -125,9 +126,8 @@ fn with_fields(
 }
 
 /// Updates some fields of a user atomically. Omitted fields are left unchanged.
-#[utoipa::path(patch, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = UserChange,
-    responses((status = 200, body = UserView)))]
-pub(crate) async fn change_user(
+#[operation(PATCH "/users/{id}", ChangeAccounts, tag = "users")]
+async fn change_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{MustChange, NewPassword, NewState};
 use posthouse_directory::{Account, AccountOrigin, AccountState, Change};
 use posthouse_filter::rules::sending_lock;
@@ -21,9 +22,9 @@ pub(crate) fn external_password_error() -> Problem {
 }
 
 /// Sets the password of a local user.
-#[utoipa::path(put, path = "/users/{id}/password", tag = "users", params(("id" = Uuid, Path)),
-    request_body = NewPassword, responses((status = 204, description = "Set")))]
-pub(crate) async fn set_password(
+#[operation(PUT "/users/{id}/password", ChangeAccounts, tag = "users",
+    responses((status = 204, description = "Set")))]
+async fn set_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -46,9 +47,9 @@ pub(crate) async fn set_password(
 
 /// Sets or clears the requirement that a local user change the password at the next sign-in. The
 /// web UI prompts for the change, and mail clients are rejected until it is made.
-#[utoipa::path(put, path = "/users/{id}/must-change-password", tag = "users", params(("id" = Uuid, Path)),
-    request_body = MustChange, responses((status = 204, description = "Set")))]
-pub(crate) async fn set_must_change(
+#[operation(PUT "/users/{id}/must-change-password", ChangeAccounts, tag = "users",
+    responses((status = 204, description = "Set")))]
+async fn set_must_change(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -86,9 +87,9 @@ pub(super) fn state(
 
 /// Enables or disables a user. A disabled user cannot sign in; see `leaver-mail` for how the user's
 /// mail is handled.
-#[utoipa::path(put, path = "/users/{id}/state", tag = "users", params(("id" = Uuid, Path)),
-    request_body = NewState, responses((status = 204, description = "Set")))]
-pub(crate) async fn set_state(
+#[operation(PUT "/users/{id}/state", ChangeAccounts, tag = "users",
+    responses((status = 204, description = "Set")))]
+async fn set_state(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -106,9 +107,9 @@ pub(crate) async fn set_state(
 
 /// Ends a user's lockout after failed sign-ins, and lifts any block on sending to external
 /// recipients.
-#[utoipa::path(post, path = "/users/{id}/unlock", tag = "users", params(("id" = Uuid, Path)),
+#[operation(POST "/users/{id}/unlock", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Unlocked")))]
-pub(crate) async fn unlock_user(
+async fn unlock_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

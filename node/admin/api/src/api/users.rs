@@ -6,6 +6,7 @@ use std::{
 };
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{MailboxPurpose, PersonView, UserInput, UserPage, UserView};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{
@@ -96,8 +97,8 @@ fn mail_limits(input: &UserInput) -> MailLimits {
 }
 
 /// Lists users.
-#[utoipa::path(get, path = "/users", tag = "users", params(Page, IdleParams), responses((status = 200, body = UserPage)))]
-pub(crate) async fn list_users(
+#[operation(GET "/users", SeeAccounts, tag = "users", params(Page, IdleParams))]
+async fn list_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
@@ -116,9 +117,8 @@ pub(crate) async fn list_users(
 }
 
 /// Returns a user with the mailbox usage.
-#[utoipa::path(get, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)),
-    responses((status = 200, body = UserView)))]
-pub(crate) async fn get_user(
+#[operation(GET "/users/{id}", SeeAccounts, tag = "users")]
+async fn get_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -128,9 +128,9 @@ pub(crate) async fn get_user(
 }
 
 /// Creates a local user with a mailbox.
-#[utoipa::path(post, path = "/users", tag = "users", request_body = UserInput,
+#[operation(POST "/users", ChangeAccounts, tag = "users",
     responses((status = 201, body = UserView)))]
-pub(crate) async fn create_user(
+async fn create_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<UserInput>,
@@ -378,9 +378,8 @@ pub(super) async fn put_new(
 
 /// Updates a user. For a user from an external directory, the quotas, rights, description and
 /// address book visibility are changed here, and everything else is changed in the directory.
-#[utoipa::path(put, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path)), request_body = UserInput,
-    responses((status = 200, body = UserView)))]
-pub(crate) async fn update_user(
+#[operation(PUT "/users/{id}", ChangeAccounts, tag = "users")]
+async fn update_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

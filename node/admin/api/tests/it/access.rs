@@ -1,7 +1,7 @@
 //! Tests access control for every operation in the operation table.
 
 use axum::http::StatusCode;
-use posthouse_api::{OPERATIONS, Operation, Permission};
+use posthouse_api::{Operation, Permission, operations};
 use posthouse_api_types::{API_PREFIX, MAX_BODY};
 use posthouse_directory::Rights;
 use serde_json::Value;
@@ -26,7 +26,7 @@ async fn session(node: &TestNode, name: &str) -> Client {
 }
 
 #[test]
-fn openapi_document_matches_the_operation_table() {
+fn openapi_document_describes_every_operation() {
     let document: Value = serde_json::from_str(&posthouse_api::openapi()).unwrap();
     let mut described: Vec<String> = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
@@ -36,7 +36,7 @@ fn openapi_document_matches_the_operation_table() {
         }
     }
     let mut table: Vec<String> =
-        OPERATIONS.iter().map(|one| format!("{} {}", one.method, one.path)).collect();
+        operations().iter().map(|one| format!("{} {}", one.method, one.path)).collect();
     described.sort();
     table.sort();
     assert_eq!(described, table);
@@ -56,7 +56,7 @@ fn checked_in_openapi_document_is_current() {
 async fn unauthenticated_clients_reach_only_anonymous_operations() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
-    for operation in OPERATIONS {
+    for operation in operations() {
         let wrong_cookie =
             Client { cookie: Some("__Host-posthouse=guessed".to_owned()), ..node.client() };
         let wrong_token = Client { bearer: Some("guessed".to_owned()), ..node.command_line() };
@@ -74,12 +74,12 @@ async fn unauthenticated_clients_reach_only_anonymous_operations() {
             }
         }
     }
-    let anonymous: Vec<&str> = OPERATIONS
+    let anonymous: Vec<&str> = operations()
         .iter()
         .filter(|one| one.need == Permission::Anonymous)
         .map(|one| one.path)
         .collect();
-    assert_eq!(anonymous, ["/setup", "/session", "/session/negotiate", "/start", "/logos/{name}"]);
+    assert_eq!(anonymous, ["/logos/{name}", "/session", "/session/negotiate", "/setup", "/start"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -93,7 +93,7 @@ async fn every_operation_enforces_its_permission() {
     ] {
         node.user(name, rights, node.domain).await;
         let mut client = session(&node, name).await;
-        for operation in OPERATIONS {
+        for operation in operations() {
             let mut response = client.send(operation.method, &path(operation), None).await;
             // The previous operation logged out.
             if response.status == StatusCode::UNAUTHORIZED {
@@ -123,7 +123,7 @@ async fn cross_origin_writes_are_rejected() {
     let node = TestNode::start().await;
     node.user("admin", Rights::Full, node.domain).await;
     let mut client = session(&node, "admin").await;
-    for operation in OPERATIONS.iter().filter(|one| one.method != "GET") {
+    for operation in operations().iter().filter(|one| one.method != "GET") {
         for headers in [
             &[][..],
             &[("origin", "https://mail.example.test")],

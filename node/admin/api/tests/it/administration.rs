@@ -234,7 +234,7 @@ async fn responses_contain_no_secrets() {
         "bind_password": CANARY, "controllers": ["dc1.ad.example.test"]});
     let source = expect(admin.send("POST", "/api/v1/sources", Some(source)).await, 201);
     assert_eq!(source["has_password"], true);
-    let mut paths: Vec<String> = posthouse_api::OPERATIONS
+    let mut paths: Vec<String> = posthouse_api::operations()
         .iter()
         .filter(|one| one.method == "GET" && !one.path.contains('{'))
         .map(|one| format!("/api/v1{}", one.path))

@@ -13,7 +13,11 @@ use posthouse_migration::{
 };
 use serde_json::json;
 
-use crate::{CliSession, client::ApiResponse, output::TableColumn, output::sanitized};
+use crate::{
+    CliSession,
+    client::ApiResponse,
+    output::{TableColumn, sanitized},
+};
 
 const USER_COLUMNS: &[TableColumn<MigrationUserView>] = &[
     ("USER", |user| json!(user.address)),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ArchiveRetention, ArchiveRules, ArchiveScope};
 use posthouse_archive::{ArchivePolicy, ArchiveRetentionRule, DomainScope};
 use posthouse_directory::DomainId;
@@ -76,17 +77,14 @@ fn validate_rules(context: &HttpContext, input: ArchiveRules) -> Result<ArchiveP
 }
 
 /// Returns the archive rules.
-#[utoipa::path(get, path = "/archive/rules", tag = "archive", responses((status = 200, body = ArchiveRules)))]
-pub(crate) async fn get_archive_rules(
-    State(context): State<Arc<HttpContext>>,
-) -> Json<ArchiveRules> {
+#[operation(GET "/archive/rules", Read, tag = "archive")]
+async fn get_archive_rules(State(context): State<Arc<HttpContext>>) -> Json<ArchiveRules> {
     Json(view(&context, ArchivePolicy::load(&context.directory)))
 }
 
 /// Replaces all archive rules. Retention rules also apply to mail that is already archived.
-#[utoipa::path(put, path = "/archive/rules", tag = "archive", request_body = ArchiveRules,
-    responses((status = 200, body = ArchiveRules)))]
-pub(crate) async fn put_archive_rules(
+#[operation(PUT "/archive/rules", Full, tag = "archive")]
+async fn put_archive_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<ArchiveRules>,

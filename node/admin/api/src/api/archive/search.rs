@@ -9,6 +9,7 @@ use axum::{
     http::header,
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_api_types::ArchiveSearchResults;
 use posthouse_archive::{ArchiveSearcher, OpenedMessage, SearchQuery};
 use posthouse_store::Direction;
@@ -102,9 +103,9 @@ fn download_response(kind: &str, name: &str, body: Body) -> Response {
 }
 
 /// Searches the archive. Every search is recorded in the audit log.
-#[utoipa::path(get, path = "/archive/messages", tag = "archive", params(ArchiveQuery, ArchivePage, OnBehalfOf),
-    responses((status = 200, body = ArchiveSearchResults)))]
-pub(crate) async fn search_archive(
+#[operation(GET "/archive/messages", SearchArchive, tag = "archive",
+    params(ArchiveQuery, ArchivePage, OnBehalfOf))]
+async fn search_archive(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(query): Params<ArchiveQuery>,
@@ -122,9 +123,8 @@ pub(crate) async fn search_archive(
 }
 
 /// Returns the envelope and text of an archived message. The access is recorded in the audit log.
-#[utoipa::path(get, path = "/archive/messages/{id}", tag = "archive", params(("id" = String, Path), OnBehalfOf),
-    responses((status = 200, body = OpenedMessage)))]
-pub(crate) async fn open_archived(
+#[operation(GET "/archive/messages/{id}", SearchArchive, tag = "archive")]
+async fn open_archived(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<String>,
@@ -138,9 +138,9 @@ pub(crate) async fn open_archived(
 
 /// Downloads an archived message exactly as it was accepted. The access is recorded in the audit
 /// log.
-#[utoipa::path(get, path = "/archive/messages/{id}/file", tag = "archive", params(("id" = String, Path), OnBehalfOf),
+#[operation(GET "/archive/messages/{id}/file", SearchArchive, tag = "archive",
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
-pub(crate) async fn take_archived(
+async fn take_archived(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<String>,
@@ -157,9 +157,10 @@ pub(crate) async fn take_archived(
 
 /// Exports all results of a search, with envelopes and hashes. The audit log records the query
 /// first and the fingerprint at the end.
-#[utoipa::path(get, path = "/archive/export", tag = "archive", params(ArchiveQuery, OnBehalfOf),
+#[operation(GET "/archive/export", SearchArchive, tag = "archive",
+    params(ArchiveQuery, OnBehalfOf),
     responses((status = 200, body = Vec<u8>, content_type = "application/zip")))]
-pub(crate) async fn export_archive(
+async fn export_archive(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(query): Params<ArchiveQuery>,

@@ -7,6 +7,7 @@ use axum::{
     http::{HeaderName, header},
     response::{IntoResponse, Response},
 };
+use posthouse_api_macros::operation;
 use posthouse_groupware::{Calendar, ics_file};
 use posthouse_migration::entries::ZONES;
 use posthouse_store::{FolderUse, ObjectSelector};
@@ -65,10 +66,9 @@ fn headers(kind: &'static str, name: &str) -> [(HeaderName, String); 2] {
 }
 
 /// Exports one of the caller's calendars (`.ics`) or address books (`.vcf`) as a single file.
-#[utoipa::path(get, path = "/session/calendars/{calendar}/export", tag = "session",
-    params(("calendar" = u64, Path)),
+#[operation(GET "/session/calendars/{calendar}/export", Authenticated, tag = "session",
     responses((status = 200, content_type = "text/calendar", body = Vec<u8>)))]
-pub(crate) async fn export_own_calendar(
+async fn export_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
@@ -78,10 +78,9 @@ pub(crate) async fn export_own_calendar(
 
 /// Exports a user's calendar (`.ics`) or address book (`.vcf`) as a single file. The export is
 /// recorded in the audit log.
-#[utoipa::path(get, path = "/users/{id}/calendars/{calendar}/export", tag = "users",
-    params(("id" = Uuid, Path), ("calendar" = u64, Path)),
+#[operation(GET "/users/{id}/calendars/{calendar}/export", ChangeAccounts, tag = "users",
     responses((status = 200, content_type = "text/calendar", body = Vec<u8>)))]
-pub(crate) async fn export_user_calendar(
+async fn export_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, calendar)): PathParams<(Uuid, u64)>,

@@ -5,6 +5,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{CalendarImport, NotImported};
 use posthouse_directory::new_id;
 use posthouse_groupware::{Revision, ics_file};
@@ -193,11 +194,10 @@ async fn import(
 /// Imports a file of up to 50 MB and 20,000 entries into one of the caller's calendars (`.ics`) or
 /// address books (`.vcf`). An entry with the same UID is replaced only by a newer version. No
 /// invitations are sent.
-#[utoipa::path(post, path = "/session/calendars/{calendar}/import", tag = "session",
-    params(("calendar" = u64, Path)),
-    request_body(content_type = "application/octet-stream", content = Vec<u8>),
-    responses((status = 200, body = CalendarImport)))]
-pub(crate) async fn import_own_calendar(
+#[operation(POST "/session/calendars/{calendar}/import", Authenticated,
+    max_body = MAX_IMPORT_BYTES, tag = "session",
+    request_body(content_type = "application/octet-stream", content = Vec<u8>))]
+async fn import_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
@@ -209,11 +209,10 @@ pub(crate) async fn import_own_calendar(
 /// Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book
 /// (`.vcf`). An entry with the same UID is replaced only by a newer version. No invitations are
 /// sent.
-#[utoipa::path(post, path = "/users/{id}/calendars/{calendar}/import", tag = "users",
-    params(("id" = Uuid, Path), ("calendar" = u64, Path)),
-    request_body(content_type = "application/octet-stream", content = Vec<u8>),
-    responses((status = 200, body = CalendarImport)))]
-pub(crate) async fn import_user_calendar(
+#[operation(POST "/users/{id}/calendars/{calendar}/import", ChangeAccounts,
+    max_body = MAX_IMPORT_BYTES, tag = "users",
+    request_body(content_type = "application/octet-stream", content = Vec<u8>))]
+async fn import_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, calendar)): PathParams<(Uuid, u64)>,

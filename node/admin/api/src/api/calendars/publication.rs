@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{PublicationInput, PublicationView};
 use posthouse_directory::Publication;
 use posthouse_store::FolderUse;
@@ -68,10 +69,8 @@ async fn withdraw(
 }
 
 /// Publishes one of the caller's calendars, or changes what is published. An existing URL is kept.
-#[utoipa::path(put, path = "/session/calendars/{calendar}/publication", tag = "session",
-    params(("calendar" = u64, Path)), request_body = PublicationInput,
-    responses((status = 200, body = PublicationView)))]
-pub(crate) async fn publish_own_calendar(
+#[operation(PUT "/session/calendars/{calendar}/publication", Authenticated, tag = "session")]
+async fn publish_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
@@ -81,9 +80,9 @@ pub(crate) async fn publish_own_calendar(
 }
 
 /// Permanently revokes the public URL of one of the caller's calendars.
-#[utoipa::path(delete, path = "/session/calendars/{calendar}/publication", tag = "session",
-    params(("calendar" = u64, Path)), responses((status = 204, description = "Not published any more")))]
-pub(crate) async fn withdraw_own_calendar(
+#[operation(DELETE "/session/calendars/{calendar}/publication", Authenticated, tag = "session",
+    responses((status = 204, description = "Not published any more")))]
+async fn withdraw_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
@@ -93,10 +92,8 @@ pub(crate) async fn withdraw_own_calendar(
 
 /// Publishes a user's calendar, or changes what is published. An existing URL is kept. The audit
 /// log records who obtained the URL.
-#[utoipa::path(put, path = "/users/{id}/calendars/{calendar}/publication", tag = "users",
-    params(("id" = Uuid, Path), ("calendar" = u64, Path)), request_body = PublicationInput,
-    responses((status = 200, body = PublicationView)))]
-pub(crate) async fn publish_user_calendar(
+#[operation(PUT "/users/{id}/calendars/{calendar}/publication", ChangeAccounts, tag = "users")]
+async fn publish_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, calendar)): PathParams<(Uuid, u64)>,
@@ -106,10 +103,9 @@ pub(crate) async fn publish_user_calendar(
 }
 
 /// Permanently revokes the public URL of a user's calendar.
-#[utoipa::path(delete, path = "/users/{id}/calendars/{calendar}/publication", tag = "users",
-    params(("id" = Uuid, Path), ("calendar" = u64, Path)),
+#[operation(DELETE "/users/{id}/calendars/{calendar}/publication", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Not published any more")))]
-pub(crate) async fn withdraw_user_calendar(
+async fn withdraw_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, calendar)): PathParams<(Uuid, u64)>,

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::UserTable;
 use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DomainId, Person};
 use serde::Deserialize;
@@ -26,9 +27,8 @@ pub(crate) struct UserExportParams {
 }
 
 /// Exports the users that are visible to the caller as a table.
-#[utoipa::path(get, path = "/users/export", tag = "users", params(UserExportParams),
-    responses((status = 200, body = UserTable)))]
-pub(crate) async fn export_users(
+#[operation(GET "/users/export", SeeAccounts, tag = "users")]
+async fn export_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<UserExportParams>,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::DirectoryTable;
 use posthouse_sources::{ImportCandidate, read_importable_users};
 
@@ -23,9 +24,8 @@ const MAX_CHUNK_ROWS: usize = 5_000;
 /// Reads the users of an external directory once and returns them as tables to import. Imported
 /// users are local and do not follow later changes in the directory. This operation changes
 /// nothing.
-#[utoipa::path(post, path = "/users/import/directory", tag = "users", request_body = PreviewInput,
-    responses((status = 200, body = DirectoryTable)))]
-pub(crate) async fn directory_table(
+#[operation(POST "/users/import/directory", Full, without_quorum, tag = "users")]
+async fn directory_table(
     State(context): State<Arc<HttpContext>>,
     Input(input): Input<PreviewInput>,
 ) -> Result<Json<DirectoryTable>, Problem> {

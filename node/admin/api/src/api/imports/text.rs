@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{TableReading, TableText};
 use posthouse_import::charset;
 use serde::Deserialize;
@@ -24,10 +25,9 @@ pub(crate) struct DecodeParams {
 
 /// Decodes a file from UTF-8, UTF-16 or a Windows, macOS or DOS code page. This operation changes
 /// nothing.
-#[utoipa::path(post, path = "/users/import/text", tag = "users", params(DecodeParams),
-    request_body(content_type = "application/octet-stream", content = Vec<u8>),
-    responses((status = 200, body = TableText)))]
-pub(crate) async fn table_text(
+#[operation(POST "/users/import/text", ChangeAccounts, without_quorum, tag = "users",
+    request_body(content_type = "application/octet-stream", content = Vec<u8>))]
+async fn table_text(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<DecodeParams>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{ColleagueView, DelegateInput};
 use posthouse_directory::{AccountId, Delegate};
 use uuid::Uuid;
@@ -63,9 +64,9 @@ async fn remove_delegate(
 /// Adds a delegate for the caller. The user, or the members of the group, can send mail on the
 /// caller's behalf, and can send and answer invitations in the caller's calendars to which they
 /// have write access.
-#[utoipa::path(post, path = "/session/deputies", operation_id = "name_own_deputy", tag = "session", request_body = DelegateInput,
-    responses((status = 200, body = [ColleagueView])))]
-pub(crate) async fn add_own_delegate(
+#[operation(POST "/session/deputies", Authenticated, operation_id = "name_own_deputy",
+    tag = "session")]
+async fn add_own_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<DelegateInput>,
@@ -74,9 +75,9 @@ pub(crate) async fn add_own_delegate(
 }
 
 /// Removes one of the caller's delegates.
-#[utoipa::path(delete, path = "/session/deputies/{who}", operation_id = "dismiss_own_deputy", tag = "session", params(("who" = Uuid, Path)),
-    responses((status = 204, description = "No deputy any more")))]
-pub(crate) async fn remove_own_delegate(
+#[operation(DELETE "/session/deputies/{who}", Authenticated, operation_id = "dismiss_own_deputy",
+    tag = "session", responses((status = 204, description = "No deputy any more")))]
+async fn remove_own_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(who): PathParams<Uuid>,
@@ -85,9 +86,9 @@ pub(crate) async fn remove_own_delegate(
 }
 
 /// Adds a delegate to a user, or a member to a shared mailbox.
-#[utoipa::path(post, path = "/users/{id}/deputies", operation_id = "name_user_deputy", tag = "users", params(("id" = Uuid, Path)),
-    request_body = DelegateInput, responses((status = 200, body = [ColleagueView])))]
-pub(crate) async fn add_user_delegate(
+#[operation(POST "/users/{id}/deputies", ChangeAccounts, operation_id = "name_user_deputy",
+    tag = "users")]
+async fn add_user_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -97,10 +98,10 @@ pub(crate) async fn add_user_delegate(
 }
 
 /// Removes a delegate from a user, or a member from a shared mailbox.
-#[utoipa::path(delete, path = "/users/{id}/deputies/{who}", operation_id = "dismiss_user_deputy", tag = "users",
-    params(("id" = Uuid, Path), ("who" = Uuid, Path)),
+#[operation(DELETE "/users/{id}/deputies/{who}", ChangeAccounts,
+    operation_id = "dismiss_user_deputy", tag = "users",
     responses((status = 204, description = "No deputy any more")))]
-pub(crate) async fn remove_user_delegate(
+async fn remove_user_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, who)): PathParams<(Uuid, Uuid)>,

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{MailFolderList, MailFolderName, MailFolderView};
 use posthouse_directory::Share;
 use posthouse_store::{Folder, FolderUse, PUBLIC_FOLDERS, Refusal, Request, Response};
 use uuid::Uuid;
 
-use super::{delegates::delegates, mailbox_access::MailboxAccess, shares};
+use super::{delegates::delegates, mailbox_access::MailboxAccess, shares::shares};
 use crate::{Caller, HttpContext, Input, Problem, api::accounts, problem::PathParams, validate};
 
 fn stored_name(input: &MailFolderName) -> Result<String, Problem> {
@@ -81,8 +82,8 @@ async fn create_or_rename(
 }
 
 /// Lists the caller's mail folders, their shares and the caller's delegates.
-#[utoipa::path(get, path = "/session/folders", tag = "session", responses((status = 200, body = MailFolderList)))]
-pub(crate) async fn own_folders(
+#[operation(GET "/session/folders", Authenticated, tag = "session")]
+async fn own_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<MailFolderList>, Problem> {
@@ -90,9 +91,8 @@ pub(crate) async fn own_folders(
 }
 
 /// Lists a user's mail folders, their shares and the user's delegates. No messages are returned.
-#[utoipa::path(get, path = "/users/{id}/folders", tag = "users", params(("id" = Uuid, Path)),
-    responses((status = 200, body = MailFolderList)))]
-pub(crate) async fn user_folders(
+#[operation(GET "/users/{id}/folders", SeeAccounts, tag = "users")]
+async fn user_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -103,9 +103,9 @@ pub(crate) async fn user_folders(
 
 /// Creates a public mail folder. It inherits the rights of its parent, and a top-level folder is
 /// readable by the whole domain.
-#[utoipa::path(post, path = "/users/{id}/folders", tag = "users", params(("id" = Uuid, Path)),
-    request_body = MailFolderName, responses((status = 201, body = MailFolderList)))]
-pub(crate) async fn make_public_folder(
+#[operation(POST "/users/{id}/folders", ChangeAccounts, tag = "users",
+    responses((status = 201, body = MailFolderList)))]
+async fn make_public_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -119,10 +119,8 @@ pub(crate) async fn make_public_folder(
 }
 
 /// Renames a public mail folder. Its subfolders move with it.
-#[utoipa::path(put, path = "/users/{id}/folders/{folder}", tag = "users",
-    params(("id" = Uuid, Path), ("folder" = u64, Path)), request_body = MailFolderName,
-    responses((status = 200, body = MailFolderList)))]
-pub(crate) async fn rename_public_folder(
+#[operation(PUT "/users/{id}/folders/{folder}", ChangeAccounts, tag = "users")]
+async fn rename_public_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, folder)): PathParams<(Uuid, u64)>,
@@ -139,9 +137,9 @@ pub(crate) async fn rename_public_folder(
 }
 
 /// Removes a public mail folder with all its messages.
-#[utoipa::path(delete, path = "/users/{id}/folders/{folder}", tag = "users",
-    params(("id" = Uuid, Path), ("folder" = u64, Path)), responses((status = 204, description = "Removed")))]
-pub(crate) async fn remove_public_folder(
+#[operation(DELETE "/users/{id}/folders/{folder}", ChangeAccounts, tag = "users",
+    responses((status = 204, description = "Removed")))]
+async fn remove_public_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, folder)): PathParams<(Uuid, u64)>,

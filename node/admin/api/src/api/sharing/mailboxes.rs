@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AccountInput, PublicFoldersView, SharedMailboxInput, SharedMailboxPage, SharedMailboxView,
 };
@@ -54,9 +55,8 @@ fn plan_account(
 }
 
 /// Lists shared mailboxes, including those from external directories.
-#[utoipa::path(get, path = "/shared-mailboxes", tag = "users", params(Page),
-    responses((status = 200, body = SharedMailboxPage)))]
-pub(crate) async fn list_shared_mailboxes(
+#[operation(GET "/shared-mailboxes", SeeAccounts, tag = "users")]
+async fn list_shared_mailboxes(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
@@ -68,9 +68,9 @@ pub(crate) async fn list_shared_mailboxes(
 }
 
 /// Creates a shared mailbox. Its members see its folders alongside their own and can send as it.
-#[utoipa::path(post, path = "/shared-mailboxes", tag = "users", request_body = SharedMailboxInput,
+#[operation(POST "/shared-mailboxes", ChangeAccounts, tag = "users",
     responses((status = 201, body = SharedMailboxView)))]
-pub(crate) async fn create_shared_mailbox(
+async fn create_shared_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Input(input): Input<SharedMailboxInput>,
@@ -101,9 +101,8 @@ fn public_folders_view(context: &HttpContext, domain: DomainId) -> PublicFolders
 }
 
 /// Returns the mailbox that holds a domain's public folders.
-#[utoipa::path(get, path = "/domains/{id}/public-folders", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = PublicFoldersView)))]
-pub(crate) async fn get_public_folders(
+#[operation(GET "/domains/{id}/public-folders", SeeAccounts, tag = "domains")]
+async fn get_public_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
@@ -113,9 +112,8 @@ pub(crate) async fn get_public_folders(
 
 /// Creates the mailbox for a domain's public folders, unless it exists. It accepts no mail and does
 /// not count towards any quota.
-#[utoipa::path(post, path = "/domains/{id}/public-folders", tag = "domains", params(("id" = Uuid, Path)),
-    responses((status = 200, body = PublicFoldersView)))]
-pub(crate) async fn begin_public_folders(
+#[operation(POST "/domains/{id}/public-folders", ChangeAccounts, tag = "domains")]
+async fn begin_public_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,

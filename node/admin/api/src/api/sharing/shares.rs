@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::{AccessLevel, ColleagueView, ShareInput, ShareView};
 use posthouse_directory::{AccountId, Share};
 use uuid::Uuid;
@@ -93,10 +94,8 @@ async fn unshare(
 
 /// Shares one of the caller's mail folders, calendars or address books, or changes the access level
 /// of a share. Folder 0 stands for all folders.
-#[utoipa::path(post, path = "/session/folders/{folder}/shares", tag = "session",
-    params(("folder" = u64, Path)), request_body = ShareInput,
-    responses((status = 200, body = [ShareView])))]
-pub(crate) async fn share_own_folder(
+#[operation(POST "/session/folders/{folder}/shares", Authenticated, tag = "session")]
+async fn share_own_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(folder): PathParams<u64>,
@@ -106,10 +105,9 @@ pub(crate) async fn share_own_folder(
 }
 
 /// Revokes a share of one of the caller's folders.
-#[utoipa::path(delete, path = "/session/folders/{folder}/shares/{who}", tag = "session",
-    params(("folder" = u64, Path), ("who" = Uuid, Path)),
+#[operation(DELETE "/session/folders/{folder}/shares/{who}", Authenticated, tag = "session",
     responses((status = 204, description = "Not shared any more")))]
-pub(crate) async fn unshare_own_folder(
+async fn unshare_own_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((folder, who)): PathParams<(u64, Uuid)>,
@@ -119,10 +117,8 @@ pub(crate) async fn unshare_own_folder(
 
 /// Shares a user's mail folder, calendar or address book, or changes the access level of a share.
 /// Folder 0 stands for all folders.
-#[utoipa::path(post, path = "/users/{id}/folders/{folder}/shares", tag = "users",
-    params(("id" = Uuid, Path), ("folder" = u64, Path)), request_body = ShareInput,
-    responses((status = 200, body = [ShareView])))]
-pub(crate) async fn share_user_folder(
+#[operation(POST "/users/{id}/folders/{folder}/shares", ChangeAccounts, tag = "users")]
+async fn share_user_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, folder)): PathParams<(Uuid, u64)>,
@@ -132,10 +128,9 @@ pub(crate) async fn share_user_folder(
 }
 
 /// Revokes a share of a user's folder.
-#[utoipa::path(delete, path = "/users/{id}/folders/{folder}/shares/{who}", tag = "users",
-    params(("id" = Uuid, Path), ("folder" = u64, Path), ("who" = Uuid, Path)),
+#[operation(DELETE "/users/{id}/folders/{folder}/shares/{who}", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Not shared any more")))]
-pub(crate) async fn unshare_user_folder(
+async fn unshare_user_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, folder, who)): PathParams<(Uuid, u64, Uuid)>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_api_macros::operation;
 use posthouse_api_types::ColleagueView;
 use posthouse_directory::{Account, AccountId, Share, ShareAccess};
 use serde::{Deserialize, Serialize};
@@ -43,8 +44,8 @@ fn is_bookable(context: &HttpContext, user: &Account, room: AccountId) -> bool {
 
 /// Lists the rooms and equipment that the caller may book, and whose calendars the caller may
 /// therefore see.
-#[utoipa::path(get, path = "/session/rooms", tag = "session", responses((status = 200, body = [BookableView])))]
-pub(crate) async fn own_rooms(
+#[operation(GET "/session/rooms", Authenticated, tag = "session")]
+async fn own_rooms(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<Vec<BookableView>>, Problem> {
@@ -66,10 +67,9 @@ pub(crate) async fn own_rooms(
 
 /// Subscribes to or unsubscribes from another user's folder or, with folder 0, the calendar of a
 /// room.
-#[utoipa::path(put, path = "/session/subscriptions/{owner}/{folder}", tag = "session",
-    params(("owner" = Uuid, Path), ("folder" = u64, Path)), request_body = SubscriptionInput,
+#[operation(PUT "/session/subscriptions/{owner}/{folder}", Authenticated, tag = "session",
     responses((status = 204, description = "Set")))]
-pub(crate) async fn subscribe(
+async fn subscribe(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((owner, folder)): PathParams<(Uuid, u64)>,

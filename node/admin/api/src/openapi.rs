@@ -1,0 +1,56 @@
+//! Builds the OpenAPI document from the operations.
+
+use serde_json::{Value, json};
+use utoipa::OpenApi;
+
+use crate::{Problem, api::schema_limits, operations};
+
+#[derive(OpenApi)]
+#[openapi(
+    info(
+        title = "Posthouse administration",
+        description = "What the pages and the command line use. Errors are problem documents (RFC 9457).",
+        license(name = "AGPL-3.0-or-later", identifier = "AGPL-3.0-or-later"),
+    ),
+    servers((url = "/api/v1")),
+    components(schemas(Problem)),
+)]
+struct Preamble;
+
+/// Returns the OpenAPI document as JSON. Every operation states its required permission (`x-need`)
+/// and its error format.
+pub fn openapi() -> String {
+    let mut document = document_from_types();
+    let problem = json!({
+        "description": "Not done; the problem says why and what to do.",
+        "content": {"application/problem+json": {"schema": {"$ref": "#/components/schemas/Problem"}}}
+    });
+    for operation in operations() {
+        let entry = &mut document["paths"][operation.path][operation.method.to_lowercase()];
+        entry["x-need"] = json!(operation.need);
+        entry["responses"]["default"] = problem.clone();
+    }
+    schema_limits::add(&mut document);
+    serde_json::to_string_pretty(&document).unwrap_or_default() + "\n"
+}
+
+fn document_from_types() -> Value {
+    let mut document = Preamble::openapi();
+    for operation in operations() {
+        (operation.describe)(&mut document);
+    }
+    serde_json::to_value(document).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_limit_refers_to_an_existing_field() {
+        let mut document = document_from_types();
+        assert_eq!(schema_limits::add(&mut document), [""; 0]);
+        let name = &document["components"]["schemas"]["AccountInput"]["properties"]["name"];
+        assert_eq!(name["maxLength"], 256);
+    }
+}

@@ -1,0 +1,98 @@
+//! The registry of API operations, which `#[operation]` fills. The routes, the access checks and the
+//! OpenAPI document are all derived from it.
+
+use std::sync::{Arc, LazyLock};
+
+use axum::{
+    Router,
+    extract::{DefaultBodyLimit, Request},
+    handler::Handler,
+    http::Method,
+    response::Response,
+    routing::{MethodFilter, on},
+};
+use futures_util::future::BoxFuture;
+use posthouse_api_types::API_PREFIX;
+use utoipa::{
+    __dev::{SchemaReferences, Tags},
+    openapi::OpenApi,
+};
+
+use crate::{HttpContext, Permission};
+
+/// One operation of the API.
+#[derive(Debug)]
+pub struct Operation {
+    /// HTTP method.
+    pub method: &'static str,
+    /// Path below [`API_PREFIX`], with `{parameters}`.
+    pub path: &'static str,
+    /// The permission that the caller must have.
+    pub need: Permission,
+    /// Whether this write operation works on a node that is cut off from the quorum. Such a node
+    /// rejects all other writes immediately and gives the reason.
+    pub(crate) without_quorum: bool,
+    /// The limit of the request body in bytes, if it is not the default.
+    pub(crate) max_body: Option<usize>,
+    pub(crate) filter: MethodFilter,
+    pub(crate) handler: ErasedHandler,
+    /// Adds the operation and its schemas to the OpenAPI document.
+    pub(crate) describe: fn(&mut OpenApi),
+}
+
+inventory::collect!(Operation);
+
+/// Returns all operations, ordered by path and method.
+pub fn operations() -> &'static [&'static Operation] {
+    static SORTED: LazyLock<Vec<&'static Operation>> = LazyLock::new(|| {
+        let mut all: Vec<_> = inventory::iter::<Operation>().collect();
+        all.sort_by_key(|operation| (operation.path, operation.method));
+        all
+    });
+    &SORTED
+}
+
+impl Operation {
+    /// Returns the operation that the router matched, or `None` if the path lacks this method.
+    pub(crate) fn find(method: &Method, matched_path: &str) -> Option<&'static Self> {
+        let path = matched_path.strip_prefix(API_PREFIX)?;
+        let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+        let all = operations();
+        let position = all.binary_search_by_key(&(path, method), |one| (one.path, one.method));
+        position.ok().map(|position| all[position])
+    }
+}
+
+/// Returns the routes of all operations, without access checks.
+pub(crate) fn routes() -> Router<Arc<HttpContext>> {
+    operations().iter().fold(Router::new(), |router, operation| {
+        let route = on(operation.filter, operation.handler);
+        match operation.max_body {
+            Some(bytes) => router.route(operation.path, route.layer(DefaultBodyLimit::max(bytes))),
+            None => router.route(operation.path, route),
+        }
+    })
+}
+
+/// A type-erased handler. Without it, axum's service stack is compiled once for each of several
+/// hundred operations, which takes minutes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ErasedHandler(pub fn(Request, Arc<HttpContext>) -> BoxFuture<'static, Response>);
+
+impl Handler<(), Arc<HttpContext>> for ErasedHandler {
+    type Future = BoxFuture<'static, Response>;
+
+    fn call(self, request: Request, context: Arc<HttpContext>) -> Self::Future {
+        self.0(request, context)
+    }
+}
+
+/// Adds the operation that `utoipa::path` described in the type `P` to `document`.
+pub(crate) fn describe<P: utoipa::Path + Tags<'static> + SchemaReferences>(document: &mut OpenApi) {
+    let mut operation = P::operation();
+    operation.tags = Some(P::tags().into_iter().map(str::to_owned).collect());
+    document.paths.add_path_operation(P::path(), P::methods(), operation);
+    let mut schemas = Vec::new();
+    P::schemas(&mut schemas);
+    document.components.get_or_insert_default().schemas.extend(schemas);
+}
