@@ -20,7 +20,7 @@ use tower_http::{
     timeout::RequestBodyTimeoutLayer,
 };
 
-use crate::{HttpContext, Problem, access, csrf};
+use crate::{HttpContext, Problem, caller::session_token, csrf};
 
 /// The header that carries the server version, so that a page that was loaded before an update can
 /// offer to reload.
@@ -56,14 +56,13 @@ async fn authenticate(
     let is_browser = request_headers.contains_key("sec-fetch-site")
         || request_headers.contains_key(header::ORIGIN);
     // Browsers attach cookies and passwords to requests that other sites trigger.
-    if (is_browser || (basic.is_none() && access::session_token(request_headers).is_some()))
+    if (is_browser || (basic.is_none() && session_token(request_headers).is_some()))
         && let Err(problem) =
             csrf::check_same_origin(request.method(), request.uri(), request_headers)
     {
         return problem.into_response();
     }
-    let session =
-        access::session_token(request_headers).filter(|_| basic.is_none()).map(str::to_owned);
+    let session = session_token(request_headers).filter(|_| basic.is_none()).map(str::to_owned);
     let jmap_origin = peer.origin_for(Service::Jmap);
     let identity: Option<Identity> = match basic {
         Some(token) => login::verify_basic(&context.auth, jmap_origin.clone(), &token).await,

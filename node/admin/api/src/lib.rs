@@ -8,6 +8,7 @@
 
 mod access;
 mod api;
+mod caller;
 mod context;
 mod csrf;
 mod health;
@@ -18,13 +19,13 @@ mod problem;
 mod validate;
 mod web_ui;
 
-pub use access::{Caller, Permission};
 #[doc(hidden)]
 pub use api::fuzz_table;
 pub use api::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
     SERVER_CERTIFICATE_SECRET, newest_failures,
 };
+pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,
     ClusterResult, HttpContext, MailControl, NoBackups, NoCluster, NoMail, NoUpdates, PeerHealth,

@@ -27,7 +27,10 @@ use self::{
 };
 use super::{
     accounts,
-    sharing::{mailbox_access::MailboxAccess, shares::{colleague_view, shares}},
+    sharing::{
+        mailbox_access::MailboxAccess,
+        shares::{colleague_view, shares},
+    },
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 

@@ -22,7 +22,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{accounts, networks, session};
-use crate::{Caller, HttpContext, Input, Problem, access, problem::PathParams};
+use crate::{Caller, HttpContext, Input, Problem, caller::session_token, problem::PathParams};
 
 /// An app password to create for the caller.
 // This type holds a secret, so it must not implement `Debug`.
@@ -193,7 +193,7 @@ async fn confirm_totp(
     Input(input): Input<TotpCodeInput>,
 ) -> Result<Response, Problem> {
     let account = caller_account(&caller)?;
-    let token = access::session_token(&headers);
+    let token = session_token(&headers);
     let current = token.and_then(|token| context.auth.session(token, peer.address()));
     let confirmed = context.auth.confirm_totp(caller.actor.clone(), account.id, &input.code);
     match confirmed.await? {

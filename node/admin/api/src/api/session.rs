@@ -19,7 +19,10 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::login_failures;
-use crate::{Caller, HttpContext, Input, Problem, access};
+use crate::{
+    Caller, HttpContext, Input, Problem,
+    caller::{SESSION_COOKIE, session_token},
+};
 
 /// A sign-in request.
 // This type holds a secret, so it must not implement `Debug`.
@@ -203,7 +206,7 @@ pub(crate) async fn start_session(
     headers: &HeaderMap,
     identity: Identity,
 ) -> Result<Response, Problem> {
-    if let Some(old) = access::session_token(headers) {
+    if let Some(old) = session_token(headers) {
         context.auth.end_session(old).await;
     }
     let cookie =
@@ -247,13 +250,13 @@ async fn new_cookie(
 /// Returns the client address and computer type of the request's session, for the session that
 /// replaces it.
 pub(crate) fn seat(context: &HttpContext, peer: &Peer, headers: &HeaderMap) -> SessionClient {
-    let computer = access::session_token(headers).map(|one| context.auth.session_device(one));
+    let computer = session_token(headers).map(|one| context.auth.session_device(one));
     SessionClient { address: peer.address(), computer: computer.unwrap_or_default() }
 }
 
 fn cookie(token: &str, max_age: Option<u64>) -> String {
     let age = max_age.map(|age| format!("; Max-Age={age}")).unwrap_or_default();
-    format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Strict{age}", access::SESSION_COOKIE)
+    format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Strict{age}", SESSION_COOKIE)
 }
 
 /// Returns the signed-in caller.
@@ -275,7 +278,7 @@ async fn activity() -> StatusCode {
 #[operation(DELETE "/session", Authenticated, without_quorum, operation_id = "sign_off",
     tag = "session", responses((status = 204, description = "Signed off")))]
 async fn logout(State(context): State<Arc<HttpContext>>, headers: HeaderMap) -> Response {
-    if let Some(token) = access::session_token(&headers) {
+    if let Some(token) = session_token(&headers) {
         context.auth.end_session(token).await;
     }
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie("", Some(0)))]).into_response()

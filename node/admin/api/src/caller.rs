@@ -1,0 +1,205 @@
+//! The originator of an API request, and the permissions that operations require of it.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::FromRequestParts,
+    http::{HeaderMap, header, request::Parts},
+};
+use posthouse_auth::{DeviceKind, Identity};
+use posthouse_directory::{Account, AccountKind, Actor, DomainId, Rights};
+use posthouse_http::Peer;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::{HttpContext, Problem};
+
+/// The name of the session cookie. The `__Host-` prefix makes browsers require `Secure`, `Path=/`
+/// and no `Domain`.
+pub(crate) const SESSION_COOKIE: &str = "__Host-posthouse";
+
+/// The permission that an operation requires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = Need)]
+pub enum Permission {
+    /// No authentication is required.
+    #[serde(rename = "nobody")]
+    Anonymous,
+    /// The caller must be signed in. The operation reads or changes only the caller's own data.
+    #[serde(rename = "signed_on")]
+    Authenticated,
+    /// Read access to accounts: domain administrators (their own domain), read-only and full
+    /// administrators (all domains).
+    SeeAccounts,
+    /// Write access to accounts: domain administrators (their own domain) and full administrators
+    /// (all domains).
+    ChangeAccounts,
+    /// Read access to everything: read-only and full administrators.
+    Read,
+    /// Write access to everything: full administrators.
+    Full,
+    /// Archive search: only users who were granted it explicitly, regardless of their other rights.
+    SearchArchive,
+}
+
+impl Permission {
+    /// Returns whether `rights` include this permission.
+    pub fn is_granted_by(self, rights: Rights) -> bool {
+        match self {
+            Self::Anonymous | Self::Authenticated => true,
+            Self::SeeAccounts => rights >= Rights::OwnDomain,
+            Self::ChangeAccounts => matches!(rights, Rights::OwnDomain | Rights::Full),
+            Self::Read => rights >= Rights::ReadOnly,
+            Self::Full => rights == Rights::Full,
+            Self::SearchArchive => false,
+        }
+    }
+}
+
+/// The authenticated originator of a request.
+#[derive(Clone, Debug)]
+pub struct Caller {
+    /// The actor that the audit log records.
+    pub actor: Actor,
+    /// Effective rights.
+    pub rights: Rights,
+    /// The caller's account, or `None` for the local command line.
+    pub account: Option<Arc<Account>>,
+    /// The name of the authentication mechanism.
+    pub mechanism: String,
+    /// Whether the caller used an app password. Because it is stored on a device, it can neither
+    /// administer nor change anything.
+    pub(crate) uses_app_password: bool,
+    /// Whether the session is on a private or a public computer.
+    pub(crate) computer: DeviceKind,
+}
+
+impl Caller {
+    pub(crate) fn command_line() -> Self {
+        Self {
+            actor: Actor::System("command line".to_owned()),
+            rights: Rights::Full,
+            account: None,
+            mechanism: "local token".to_owned(),
+            uses_app_password: false,
+            computer: DeviceKind::Unknown,
+        }
+    }
+
+    pub(crate) fn from_identity(identity: Identity) -> Self {
+        Self {
+            actor: Actor::Account(identity.account.id),
+            rights: identity.rights,
+            mechanism: identity.mechanism.name().to_owned(),
+            account: Some(identity.account),
+            uses_app_password: false,
+            computer: DeviceKind::Unknown,
+        }
+    }
+
+    /// Returns the owner of the session that the request's cookie identifies.
+    pub(crate) fn from_cookie(
+        context: &HttpContext,
+        peer: &Peer,
+        headers: &HeaderMap,
+    ) -> Option<Self> {
+        let token = session_token(headers)?;
+        let identity = context.auth.session(token, peer.address())?;
+        Some(Self { computer: context.auth.session_device(token), ..Self::from_identity(identity) })
+    }
+
+    /// Fails unless the caller has the permission `need`.
+    pub fn require(&self, need: Permission) -> Result<(), Problem> {
+        if need.is_granted_by(self.rights) {
+            return Ok(());
+        }
+        tracing::warn!(target: "security", actor = ?self.actor, rights = ?self.rights, ?need, "refused: no right");
+        Err(Problem::forbidden("you do not have the right to do this"))
+    }
+
+    /// Returns the domain to which the caller is restricted, or `None` if the caller can see all
+    /// domains.
+    pub(crate) fn domain_scope(&self) -> Option<DomainId> {
+        match (self.rights, &self.account) {
+            (Rights::OwnDomain, Some(account)) => Some(account.domain),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the accounts of `domain` are visible to the caller.
+    pub(crate) fn can_see(&self, domain: DomainId) -> bool {
+        self.domain_scope().is_none_or(|own| own == domain)
+    }
+
+    /// Prevents a domain administrator from modifying an account that has higher rights, directly
+    /// or through its groups. `effective` holds the account's effective rights.
+    pub(crate) fn check_can_modify(
+        &self,
+        account: &Account,
+        effective: Rights,
+    ) -> Result<(), Problem> {
+        let own = match &account.kind {
+            AccountKind::User(user) => user.rights,
+            AccountKind::Group(group) => group.rights,
+            _ => Rights::None,
+        };
+        self.check_can_grant(own.max(effective))
+    }
+
+    /// Fails if `rights` exceed the caller's own.
+    pub(crate) fn check_can_grant(&self, rights: Rights) -> Result<(), Problem> {
+        if rights > self.rights {
+            return Err(Problem::forbidden(
+                "administrators of one domain cannot change or make administrators above themselves",
+            ));
+        }
+        Ok(())
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Caller {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        parts.extensions.get::<Self>().cloned().ok_or_else(Problem::unauthenticated)
+    }
+}
+
+/// Returns the session token from the request's cookie.
+pub(crate) fn session_token(headers: &HeaderMap) -> Option<&str> {
+    headers
+        .get_all(header::COOKIE)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(';'))
+        .filter_map(|pair| pair.trim().split_once('='))
+        .find(|(name, _)| *name == SESSION_COOKIE)
+        .map(|(_, token)| token)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rights_grant_the_expected_permissions_f8_1_3() {
+        use Rights::{Full, None, OwnDomain, ReadOnly};
+        for (permission, met_by) in [
+            (Permission::Anonymous, &[None, OwnDomain, ReadOnly, Full][..]),
+            (Permission::Authenticated, &[None, OwnDomain, ReadOnly, Full]),
+            (Permission::SeeAccounts, &[OwnDomain, ReadOnly, Full]),
+            (Permission::ChangeAccounts, &[OwnDomain, Full]),
+            (Permission::Read, &[ReadOnly, Full]),
+            (Permission::Full, &[Full]),
+        ] {
+            for rights in [None, OwnDomain, ReadOnly, Full] {
+                assert_eq!(
+                    permission.is_granted_by(rights),
+                    met_by.contains(&rights),
+                    "{permission:?} {rights:?}"
+                );
+            }
+        }
+    }
+}
