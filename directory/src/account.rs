@@ -6,7 +6,7 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::Person;
+use crate::{Person, name};
 
 /// The id of an account of any kind. An id is never reused. A user's mailbox has the same id as the
 /// user.
@@ -287,5 +287,24 @@ impl Account {
             AccountKind::User(user) => Some(user),
             _ => None,
         }
+    }
+}
+
+/// The cluster level from which alias names may contain special characters. Below it they are
+/// refused, also when a log is replayed.
+pub(crate) const MIN_LEVEL_SPECIAL_CHARS: u32 = 7;
+
+/// Returns whether the account is an alias whose name is refused below [`MIN_LEVEL_SPECIAL_CHARS`].
+pub(crate) fn is_alias_with_special_chars(account: &Account) -> bool {
+    matches!(account.kind, AccountKind::Alias(_))
+        && name::has_special_chars(&name::fold(&account.name))
+}
+
+/// Returns the rights that a user has directly or that a group grants.
+pub(crate) fn own_rights(account: &Account) -> Rights {
+    match &account.kind {
+        AccountKind::User(user) => user.rights,
+        AccountKind::Group(group) => group.rights,
+        AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => Rights::None,
     }
 }

@@ -1,9 +1,8 @@
 //! Per-domain Bayes statistics: how often each token occurred in ham and in spam.
 
-use posthouse_cluster::MachineError;
 use serde::{Deserialize, Serialize};
 
-use crate::{Directory, DomainId, machine::read_bayes_table};
+use crate::DomainId;
 
 /// A message that a user has classified as spam or ham. The command carries the tokens, because
 /// nodes running different releases could tokenise the text differently.
@@ -46,12 +45,5 @@ impl BayesTable {
 impl Default for BayesTable {
     fn default() -> Self {
         Self { messages: [0; 2], counts: vec![[0; 2]; Self::BUCKETS].into_boxed_slice() }
-    }
-}
-
-impl Directory {
-    /// Returns the Bayes statistics of a domain, or `None` if it has not been trained.
-    pub async fn bayes_table(&self, domain: DomainId) -> Result<Option<BayesTable>, MachineError> {
-        self.readers().read(move |db| read_bayes_table(db, domain)).await
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, Document, DocumentSpace};
+use crate::{AccountId, Change, Document, DocumentSpace};
 
 /// The policy by which a resource responds to booking requests. It is stored as a separate document
 /// so that the wire format of accounts does not change.
@@ -28,16 +28,5 @@ impl BookingPolicy {
     /// Returns the change that stores this policy. Requires [`crate::Share::LEVEL`].
     pub fn set(&self, room: AccountId) -> Change {
         Change::put_unless_default(room, self)
-    }
-}
-
-impl Directory {
-    pub fn booking_policy(&self, room: AccountId) -> BookingPolicy {
-        self.read(|index| index.booking_policy(room))
-    }
-
-    /// Returns whether `user` may book `room` without approval.
-    pub fn may_book(&self, user: AccountId, room: AccountId) -> bool {
-        self.read(|index| index.may_book(&index.principals_of(user), room))
     }
 }

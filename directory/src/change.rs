@@ -1,26 +1,17 @@
-//! The commands of the domain group, with their actors, outcomes and errors.
+//! The commands of the domain group, with their outcomes and errors.
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountKind, AccountState, Document, DocumentKey, DocumentSpace, Domain,
-    DomainId, Invite, InviteId, JoinInfo, JoinedNode, MailboxMove, MembershipState, MoveState,
-    NodeInfo, NodeInfoV1, PasswordVerifier, Rights, SettingChange, SourceId, SourceKind,
+    Account, AccountId, AccountKind, AccountState, Actor, Document, DocumentKey, DocumentSpace,
+    Domain, DomainId, Invite, InviteId, JoinInfo, JoinedNode, MailboxMove, MembershipState,
+    MoveState, NodeInfo, NodeInfoV1, PasswordVerifier, Rights, SettingChange, SourceId, SourceKind,
     SourceSpec, StoreId, StoreInfo, StoreInfoV1, TrainingSample, User,
-    machine::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
+    account::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
     settings,
 };
-
-/// The originator of a change, as recorded in the audit log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Actor {
-    /// An authenticated account.
-    Account(AccountId),
-    /// The node itself, with a reason such as `set-up`, `sync of source X` or `lock-out`.
-    System(String),
-}
 
 /// A change together with all inputs needed to apply it deterministically.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -244,3 +244,21 @@ pub struct MailboxMove {
     /// The actor that requested the move.
     pub by: Actor,
 }
+
+/// The store of users that have none set, which is the store of the first node.
+const DEFAULT_STORE: StoreId = StoreId(1);
+
+/// Returns the store of a user with this [`crate::User::store`] value.
+pub(crate) fn store_of(store: Option<StoreId>) -> StoreId {
+    store.unwrap_or(DEFAULT_STORE)
+}
+
+/// Returns the store of a room's calendar: the recorded store, or else the available store with the
+/// lowest id.
+pub(crate) fn room_store(recorded: Option<&str>, stores: &[StoreInfo]) -> StoreId {
+    let recorded = recorded.and_then(|store| store.parse().ok()).map(StoreId);
+    // A lost store holds no data.
+    let available = stores.iter().filter(|store| !store.replicas.is_empty()).map(|store| store.id);
+    let recorded = recorded.filter(|recorded| available.clone().any(|store| store == *recorded));
+    recorded.or_else(|| available.min()).unwrap_or(DEFAULT_STORE)
+}

@@ -3,7 +3,7 @@
 
 use uuid::Uuid;
 
-use crate::{AccountId, Change, Directory, DocumentSpace};
+use crate::{AccountId, Change, DocumentSpace};
 
 /// A user, or a group whose members may act on behalf of another account. As with shares, each
 /// delegation is a separate document.
@@ -32,31 +32,5 @@ impl Delegate {
         let (owner, delegate) = key.split_first_chunk::<16>()?;
         let (owner, delegate) = (Uuid::from_bytes(*owner), Uuid::from_slice(delegate).ok()?);
         Some(Self { owner: AccountId(owner), delegate: AccountId(delegate) })
-    }
-}
-
-impl Directory {
-    /// Returns the users and groups that are configured locally as delegates of `owner`.
-    pub fn delegates_of(&self, owner: AccountId) -> Vec<AccountId> {
-        self.read(|index| index.delegates(owner))
-    }
-
-    /// Returns the users and groups that can open a shared mailbox, whether defined by its source
-    /// or configured locally.
-    pub fn shared_mailbox_members(&self, account: AccountId) -> Vec<AccountId> {
-        self.read(|index| index.shared_mailbox_members(account))
-    }
-
-    /// Returns whether `user` may act on behalf of `owner`: as a delegate, as a member of a shared
-    /// mailbox, or as a resource manager.
-    pub fn acts_for(&self, user: AccountId, owner: AccountId) -> bool {
-        let now = self.environment().clock.now();
-        self.read(|index| index.acts_for(user, owner, now))
-    }
-
-    /// Returns the owner of `address` if it is another account on whose behalf `user` may act.
-    pub fn sends_for(&self, user: AccountId, address: &str) -> Option<AccountId> {
-        let now = self.environment().clock.now();
-        self.read(|index| index.sends_for(user, address, now))
     }
 }

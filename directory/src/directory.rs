@@ -1,5 +1,9 @@
 //! [`Directory`], the handle through which other crates read and change the directory.
 
+mod bayes;
+mod networks;
+mod sharing;
+
 use std::{
     collections::{HashMap, HashSet},
     path::PathBuf,
@@ -16,13 +20,13 @@ use tokio::sync::{Semaphore, broadcast};
 use crate::{
     Account, AccountEntry, AccountId, AccountKindView, AccountStateView, AccountView, Actor,
     AuditEntry, Change, ChangeError, ChangeOutcome, ChangeRefusedError, Collision, DeliveryTarget,
-    Document, DocumentKey, DocumentSpace, Domain, DomainId, Invite, LeaverMail, LeaverPolicy,
-    MailLimitViolations, MailLimits, MailboxMove, MailboxTransfer, NodeInfo, Proposal,
-    QueuedRecipientFlags, Resolution, Rights, SendAs, SenderRestrictions, SettingType,
+    DirectoryUpdate, Document, DocumentKey, DocumentSpace, Domain, DomainId, Invite, LeaverMail,
+    LeaverPolicy, MailLimitViolations, MailLimits, MailboxMove, MailboxTransfer, NodeInfo,
+    Proposal, QueuedRecipientFlags, Resolution, Rights, SendAs, SenderRestrictions, SettingType,
     SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument, User,
+    cluster::{room_store, store_of},
     machine::{
         self, DirectoryMachine, accounts_with_photo, decode_response, read_audit, read_photo,
-        room_store, store_of,
     },
     name, settings,
     shared_index::SharedIndex,
@@ -49,21 +53,6 @@ pub struct DirectoryOptions {
     pub folder: PathBuf,
     /// Whether a new domain group starts with this node as its only member.
     pub bootstrap: bool,
-}
-
-/// A notification that is sent after a change has been applied.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DirectoryUpdate {
-    /// An account was created, changed or removed.
-    Account(AccountId),
-    /// A domain, source, node, store or setting was changed.
-    Configuration,
-    /// An ephemeral entry in this namespace changed.
-    Ephemeral(String),
-    /// A mailbox move was requested or changed state.
-    Moves,
-    /// Documents in this space changed.
-    Document(DocumentSpace),
 }
 
 /// The filter and page of an account listing.

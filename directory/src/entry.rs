@@ -412,7 +412,7 @@ mod tests {
             assert_eq!((view.published, view.description), (false, "somebody"));
             assert_eq!((view.created, view.changed), (account.created, account.changed));
             assert_eq!(view.kind_name(), crate::audit::kind_name(&account));
-            assert_eq!(view.own_rights(), crate::machine::own_rights(&account));
+            assert_eq!(view.own_rights(), crate::account::own_rights(&account));
             assert!(!view.is_in_address_book());
             let now = Timestamp(0);
             assert_eq!(view.has_left(now), account.has_left(now));

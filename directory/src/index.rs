@@ -28,9 +28,10 @@ use crate::{
     AccountOriginView, AccountStateView, AccountView, Collision, Document, DocumentKey,
     DocumentSpace, Domain, DomainId, Invite, MailboxMove, NodeInfo, Rights, Sid, SourceAttributes,
     SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument,
+    account::own_rights,
     claim::{DomainLookup, assigned_addresses, implicit_address},
+    cluster::store_of,
     document::UnreadableDocuments,
-    machine::{own_rights, store_of},
     name, settings,
 };
 use addresses::qualified_addresses;

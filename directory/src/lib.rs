@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod account;
+mod actor;
 mod appearance;
 mod audit;
 mod bayes;
@@ -41,15 +42,17 @@ mod submit;
 #[cfg(test)]
 mod testing;
 mod time_range;
+mod update;
 
 pub use account::*;
+pub use actor::Actor;
 pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
 pub use bayes::{BayesTable, TrainingSample};
 pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;
 pub use delegates::Delegate;
-pub use directory::{AccountFilter, Directory, DirectoryOptions, DirectoryUpdate, PersonQuery};
+pub use directory::{AccountFilter, Directory, DirectoryOptions, PersonQuery};
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
 pub use entry::{
     AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,
@@ -61,7 +64,7 @@ pub use machine::{
     BACKUP_FILE, RestoredCluster, init_cluster_from_backup, proposed_at, read_cluster_level,
 };
 pub use mail_limits::{MailLimitViolations, MailLimits};
-pub use networks::{NetworkGroup, network_group_names};
+pub use networks::{NetworkGroup, network_group_names, parse_networks};
 pub use person::{Person, PersonView};
 pub use publication::Publication;
 pub use relay::{Relay, RelayDkim, RelayTls};
@@ -75,3 +78,4 @@ pub use shares::{MailboxAccess, Share, ShareAccess};
 pub use sid::Sid;
 pub use source_attributes::{Forward, ForwardTo, SenderRestrictions, SourceAttributes};
 pub use time_range::{LocalTime, TimeRange, TimeSchedule};
+pub use update::DirectoryUpdate;

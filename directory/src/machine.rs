@@ -34,12 +34,10 @@ use posthouse_cluster::{
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
-pub(crate) use accounts::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars};
 pub(crate) use backup::write_backup as write_copy;
 pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup};
 pub(crate) use bayes::read_bayes_table;
-pub(crate) use mailboxes::{room_store, store_of};
-pub(crate) use rows::own_rights;
+
 pub(crate) use validate::validate_account as check_account;
 
 use crate::{

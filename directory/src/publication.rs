@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Directory, Document, DocumentSpace, shares::key_prefix};
+use crate::{AccountId, Change, Document, DocumentSpace, shares::key_prefix};
 
 /// A published calendar.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,13 +34,5 @@ impl Publication {
     /// Returns the URL path, which is valid on every node.
     pub fn path(&self, owner: AccountId, folder: u64) -> String {
         format!("/dav/published/{}/{folder}/{}.ics", owner.0.simple(), self.secret)
-    }
-}
-
-impl Directory {
-    /// Returns the publication of a calendar, or `None` if it is not published. An unreadable
-    /// publication grants no access.
-    pub fn publication(&self, owner: AccountId, folder: u64) -> Option<Publication> {
-        self.get(key_prefix(owner, folder)).ok().flatten()
     }
 }

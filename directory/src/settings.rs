@@ -6,7 +6,6 @@
 
 use std::net::IpAddr;
 
-use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use crate::{DomainId, SourceId};
@@ -126,7 +125,7 @@ pub enum SettingType {
         of: &'static [&'static str],
     },
     /// A comma-separated list of networks such as `192.0.2.0/24`, single addresses, and groups such
-    /// as `@office`; see [`parse_networks`].
+    /// as `@office`; see [`crate::parse_networks`].
     Networks {
         /// The maximum length in bytes.
         max: usize,
@@ -141,18 +140,6 @@ pub fn parse_hosts(list: &str) -> Result<Vec<String>, String> {
         .map(|part| {
             crate::name::domain(part)
                 .ok_or_else(|| format!("{part:?} is no host name such as mail.example.com"))
-        })
-        .collect()
-}
-
-/// Parses a comma-separated list of networks and addresses. The error identifies the invalid entry.
-pub fn parse_networks(list: &str) -> Result<Vec<IpNet>, String> {
-    let parts = list.split(',').map(str::trim).filter(|part| !part.is_empty());
-    parts
-        .map(|part| {
-            let address = || part.parse::<IpAddr>().map(IpNet::from);
-            let network = part.parse::<IpNet>().or_else(|_| address());
-            network.map_err(|_| format!("{part:?} is no network such as 192.0.2.0/24"))
         })
         .collect()
 }
@@ -579,7 +566,7 @@ mod tests {
         ] {
             assert_eq!(spec.validate(value).is_ok(), valid, "{value}");
         }
-        assert_eq!(parse_networks("10.1.2.3/8,::1").unwrap().len(), 2);
+        assert_eq!(crate::parse_networks("10.1.2.3/8,::1").unwrap().len(), 2);
         assert_eq!(
             parse_hosts(" Mail.Example.com,mx.example.com, ").unwrap(),
             ["mail.example.com", "mx.example.com"]

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Account, AccountId, Change, Directory, Document, DocumentSpace, DomainId};
+use crate::{AccountId, Change, Document, DocumentSpace, DomainId};
 
 /// The access that a share grants to another user's folder, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -126,59 +126,5 @@ impl MailboxAccess {
     pub(crate) fn grant(&mut self, folder: u64, access: ShareAccess) {
         let known = self.folders.entry(folder).or_insert(access);
         *known = access.max(*known);
-    }
-}
-
-impl Directory {
-    fn shares(&self, prefix: &[u8]) -> Vec<Share> {
-        let share = |(key, access): (Vec<u8>, ShareAccess)| {
-            let (owner, folder, grantee) = parse_key(&key)?;
-            Some(Share { owner, folder, grantee, access })
-        };
-        self.get_prefixed(prefix).into_iter().filter_map(share).collect()
-    }
-
-    pub fn folder_shares(&self, owner: AccountId, folder: u64) -> Vec<Share> {
-        self.shares(&key_prefix(owner, folder))
-    }
-
-    /// Returns all shares that `owner` has granted.
-    pub fn shares_of(&self, owner: AccountId) -> Vec<Share> {
-        self.shares(owner.0.as_bytes())
-    }
-
-    /// Returns the other mailboxes to which `user` has any access, sorted by id.
-    pub fn shared_with(&self, user: AccountId) -> Vec<MailboxAccess> {
-        self.read(|index| index.accessible_mailboxes(user, None))
-    }
-
-    /// Returns the access that `user` has to the mailbox of `owner`.
-    pub fn mailbox_access(&self, user: AccountId, owner: AccountId) -> Option<MailboxAccess> {
-        self.read(|index| index.accessible_mailboxes(user, Some(owner))).pop()
-    }
-
-    /// Returns the changes that give a new folder the shares of its parent (RFC 4314 §4). A
-    /// top-level public folder is readable by its domain.
-    pub fn initial_shares(&self, owner: &Account, parent: Option<u64>, folder: u64) -> Vec<Change> {
-        let set = |grantee, access| Share::set(owner.id, folder, grantee, Some(access));
-        match parent {
-            Some(parent) => self
-                .folder_shares(owner.id, parent)
-                .iter()
-                .map(|one| set(one.grantee, one.access))
-                .collect(),
-            None if owner.is_public() => vec![set(Share::domain(owner.domain), ShareAccess::Read)],
-            None => Vec::new(),
-        }
-    }
-
-    /// Returns the changes that remove the shares and the publication of a folder that is being
-    /// deleted.
-    pub fn unshare(&self, owner: AccountId, folder: u64) -> Vec<Change> {
-        let prefix = key_prefix(owner, folder);
-        let shares = self.scan::<ShareAccess>(&prefix).into_iter();
-        let shares = shares.map(|(key, _)| Change::remove::<ShareAccess>(key));
-        let is_published = self.contains::<crate::Publication>(prefix);
-        shares.chain(is_published.then(|| crate::Publication::set(owner, folder, None))).collect()
     }
 }

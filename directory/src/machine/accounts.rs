@@ -10,23 +10,14 @@ use super::{
 };
 use crate::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, ChangeRefusedError,
-    PasswordVerifier, Rights, audit,
+    PasswordVerifier, Rights,
+    account::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
+    audit,
     claim::{
         Claim, ClaimSpace, MIN_LEVEL_NAME_CLAIMS, assigned_addresses, claims, implicit_address,
         is_mapped, local_addresses, mail_key, name_address,
     },
-    name,
 };
-
-/// The cluster level from which alias names may contain special characters. Below it they are
-/// refused, also when a log is replayed.
-pub(crate) const MIN_LEVEL_SPECIAL_CHARS: u32 = 7;
-
-/// Returns whether the account is an alias whose name is refused below [`MIN_LEVEL_SPECIAL_CHARS`].
-pub(crate) fn is_alias_with_special_chars(account: &Account) -> bool {
-    matches!(account.kind, AccountKind::Alias(_))
-        && name::has_special_chars(&name::fold(&account.name))
-}
 
 fn not_found() -> ChangeRefusedError {
     ChangeRefusedError::NotFound("account".into())

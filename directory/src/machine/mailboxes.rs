@@ -11,31 +11,14 @@ use super::{
 use crate::{
     Account, AccountId, AccountKind, ChangeRefusedError, DocumentSpace, MembershipState, NodeInfo,
     StoreId, StoreInfo,
+    cluster::{room_store, store_of},
 };
 
 type Result<T> = std::result::Result<T, MachineError>;
 
-/// The store of users that have none set, which is the store of the first node.
-pub(crate) const DEFAULT_STORE: StoreId = StoreId(1);
-
 /// Converts a store id to its column value.
 pub(crate) fn store_key(store: StoreId) -> Result<i64> {
     i64::try_from(store.0).map_err(|_| MachineError::Corrupt(format!("store {}", store.0)))
-}
-
-/// Returns the store of a user with this [`User::store`] value.
-pub(crate) fn store_of(store: Option<StoreId>) -> StoreId {
-    store.unwrap_or(DEFAULT_STORE)
-}
-
-/// Returns the store of a room's calendar: the recorded store, or else the available store with the
-/// lowest id.
-pub(crate) fn room_store(recorded: Option<&str>, stores: &[StoreInfo]) -> StoreId {
-    let recorded = recorded.and_then(|store| store.parse().ok()).map(StoreId);
-    // A lost store holds no data.
-    let available = stores.iter().filter(|store| !store.replicas.is_empty()).map(|store| store.id);
-    let recorded = recorded.filter(|recorded| available.clone().any(|store| store == *recorded));
-    recorded.or_else(|| available.min()).unwrap_or(DEFAULT_STORE)
 }
 
 /// Updates the mailbox tables for an account that is being written.

@@ -8,7 +8,8 @@ use uuid::Uuid;
 
 use super::schema::{Row, decode, encode};
 use crate::{
-    Account, AccountId, AccountKind, AccountOrigin, Domain, DomainId, Rights, SourceId,
+    Account, AccountId, AccountKind, AccountOrigin, Domain, DomainId, SourceId,
+    account::own_rights,
     claim::{Claim, DomainLookup},
 };
 
@@ -22,15 +23,6 @@ fn kind_number(kind: &AccountKind) -> u8 {
         AccountKind::Group(_) => 3,
         AccountKind::Alias(_) => 4,
         AccountKind::Resource(_) => 5,
-    }
-}
-
-/// Returns the rights that a user has directly or that a group grants.
-pub(crate) fn own_rights(account: &Account) -> Rights {
-    match &account.kind {
-        AccountKind::User(user) => user.rights,
-        AccountKind::Group(group) => group.rights,
-        AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => Rights::None,
     }
 }
 

@@ -3,7 +3,7 @@
 use super::cluster::{cluster, node, store};
 use crate::{
     AccountId, Actor, Change, ChangeRefusedError, DirectoryUpdate, MailboxMove, MoveState, StoreId,
-    machine::store_of,
+    cluster::store_of,
     testing::{TestDirectory, group, id, user},
 };
 use posthouse_cluster::Timestamp;

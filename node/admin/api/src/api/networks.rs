@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
-use posthouse_directory::{NetworkGroup, network_group_names};
+use posthouse_directory::{Change, NetworkGroup, network_group_names};
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
@@ -52,7 +52,7 @@ async fn put_networks(
     check(&context, &networks)?;
     let description = validate::line("description", &input.description)?;
     let group = NetworkGroup { networks, description };
-    context.directory.change(caller.actor, NetworkGroup::set(&name, Some(&group))).await?;
+    context.directory.change(caller.actor, Change::put(name.clone(), &group)).await?;
     Ok(Json(view(&context, name, group)))
 }
 
@@ -71,6 +71,9 @@ async fn remove_networks(
         let text = format!("it is named by {}: take it out there first", uses.join(", "));
         return Err(Problem::invalid("name", &text));
     }
-    context.directory.change(caller.actor, NetworkGroup::set(&name, None)).await?;
+    context
+        .directory
+        .change(caller.actor, Change::remove::<NetworkGroup>(name.to_lowercase()))
+        .await?;
     Ok(StatusCode::NO_CONTENT)
 }

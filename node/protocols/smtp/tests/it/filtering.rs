@@ -405,7 +405,7 @@ async fn block_lists_apply_per_domain_and_match_network_groups() {
         (posthouse_directory::AccountId(new_id()), branch, "chen".into());
     site.change(Change::PutAccount(Box::new(chen))).await;
     let group = NetworkGroup { networks: "192.0.2.0/24".into(), ..NetworkGroup::default() };
-    site.change(NetworkGroup::set("them", Some(&group))).await;
+    site.change(Change::put("them".to_owned(), &group)).await;
     let list = SenderList { allow: vec![], block: vec!["@them".into()] };
     let both = &["anna@example.test", "chen@branch.test"][..];
 
