@@ -20,9 +20,11 @@ fn covers(listed: &Dependency, wanted: &Dependency) -> bool {
 fn all_crates_are_tested_with_one_feature_set() {
     let (features, others): (Vec<_>, Vec<_>) =
         packages().into_iter().partition(|package| package.name.as_str() == FEATURES);
-    for Package { name, dependencies, .. } in others {
+    for Package { name, dependencies, targets, .. } in others {
+        // The dependencies of a macro are built for the host, which would compile them all twice.
+        let is_macro = targets.iter().any(|target| target.is_proc_macro());
         assert!(
-            dependencies.iter().any(|dependency| dependency.name == FEATURES),
+            is_macro || dependencies.iter().any(|dependency| dependency.name == FEATURES),
             "{name} needs {FEATURES} in its [dev-dependencies]"
         );
         for wanted in dependencies.iter().filter(|d| d.path.is_none() || !d.features.is_empty()) {
