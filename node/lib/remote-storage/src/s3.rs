@@ -5,6 +5,7 @@ use std::time::Duration;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use md5::{Digest, Md5};
+use posthouse_net::xml::Element;
 use rusty_s3::{Bucket, Credentials, S3Action, actions::ListObjectsV2};
 
 use crate::{
@@ -29,15 +30,17 @@ pub(crate) struct S3Storage {
 
 /// Returns the text of an element in an error response. The rest of the response is never shown,
 /// because it echoes the request and its signature.
-fn xml_element<'a>(body: &'a str, name: &str) -> Option<&'a str> {
-    let text = body.split_once(&format!("<{name}>"))?.1.split_once('<')?.0;
-    Some(&text[..text.floor_char_boundary(200)])
+fn error_field(error: Option<&Element>, name: &str) -> String {
+    let text =
+        error.and_then(|error| error.child_named(name)).map(Element::text).unwrap_or_default();
+    text[..text.floor_char_boundary(200)].to_owned()
 }
 
 fn response_error(subject: &str, response: &Response<Bytes>) -> StorageError {
     let body = String::from_utf8_lossy(response.body());
-    let code = xml_element(&body, "Code").unwrap_or_default();
-    let kind = match (response.status().as_u16(), code) {
+    let error = Element::parse_lenient(&body).ok();
+    let [code, message] = ["Code", "Message"].map(|name| error_field(error.as_ref(), name));
+    let kind = match (response.status().as_u16(), code.as_str()) {
         (507, _) => StorageErrorKind::Full,
         _ if code.contains("Quota") || code.contains("StorageFull") => StorageErrorKind::Full,
         // MinIO responds this way when its disk fills up.
@@ -51,7 +54,7 @@ fn response_error(subject: &str, response: &Response<Bytes>) -> StorageError {
         (300..=400, _) => StorageErrorKind::Invalid,
         _ => StorageErrorKind::Failed,
     };
-    let message = xml_element(&body, "Message").unwrap_or_default().trim_end_matches('.');
+    let message = message.trim_end_matches('.');
     let region =
         response.headers().get("x-amz-bucket-region").and_then(|value| value.to_str().ok());
     let region = region.map(|region| format!(" (the bucket is in {region})")).unwrap_or_default();
