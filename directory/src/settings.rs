@@ -181,7 +181,7 @@ macro_rules! settings {
             name: $name, kind: $kind, default: $default, description: concat!($($doc),*), level: since(&[$($level)?]),
         }),*];
         /// The names of the settings, for code that reads them:
-        /// `settings.integer(key::SMTP_MAX_MESSAGE)`.
+        /// `settings.integer(key::MESSAGE_SIZE_LIMIT)`.
         pub mod key {
             $($(#[doc = $doc])* pub const $ident: &str = $name;)*
         }
@@ -297,7 +297,7 @@ const fn integer(min: u64, max: u64) -> SettingType {
 
 settings! {
     /// Maximum size of a message that SMTP and IMAP accept, in bytes.
-    SMTP_MAX_MESSAGE = "smtp.max_message_bytes", integer(64 * 1024, 256 << 20), "52428800";
+    MESSAGE_SIZE_LIMIT = "smtp.max_message_bytes", integer(64 * 1024, 256 << 20), "52428800";
     /// Maximum number of recipients per message.
     SMTP_MAX_RECIPIENTS = "smtp.max_recipients", integer(1, 10_000), "500";
     /// Maximum number of Received header fields before a message is treated as a mail loop.
@@ -506,7 +506,7 @@ settings! {
     /// Seconds between synchronisations of a source.
     SOURCE_INTERVAL = "sources.interval_seconds", integer(5, 86_400), "30";
     /// Hours after which the sender is notified that a message is delayed.
-    QUEUE_DELAY_HOURS = "queue.delay_report_hours", integer(1, 240), "4";
+    DELAY_WARNING_HOURS = "queue.delay_report_hours", integer(1, 240), "4";
     /// Hours after which an undeliverable message is bounced.
     QUEUE_LIFETIME_HOURS = "queue.give_up_hours", integer(1, 720), "120";
     /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.

@@ -88,7 +88,7 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
 
 /// Returns the maximum size in bytes of a message, which also limits uploads.
 fn max_message_size(context: &JmapContext) -> usize {
-    usize::try_from(context.directory.integer(key::SMTP_MAX_MESSAGE)).unwrap_or(usize::MAX)
+    usize::try_from(context.directory.integer(key::MESSAGE_SIZE_LIMIT)).unwrap_or(usize::MAX)
 }
 
 fn account_capabilities(

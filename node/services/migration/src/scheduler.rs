@@ -323,7 +323,7 @@ impl MigrationScheduler {
             job,
             syncs_changes: stage != MigrationStage::Switched,
             is_final: stage == MigrationStage::Switching,
-            max_message_size: migrations.directory.integer(setting::SMTP_MAX_MESSAGE),
+            max_message_size: migrations.directory.integer(setting::MESSAGE_SIZE_LIMIT),
             time_unit: self.time_unit,
             throttle: self.throttle.clone(),
             clock: migrations.directory.environment().clock.clone(),

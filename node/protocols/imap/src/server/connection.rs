@@ -79,7 +79,7 @@ impl ImapConnection {
     /// Updates the capabilities, because settings and SASL mechanisms can change at any time.
     pub(super) fn refresh_capabilities(&mut self) {
         let services = &self.context.services;
-        let limit = services.directory.integer(key::SMTP_MAX_MESSAGE);
+        let limit = services.directory.integer(key::MESSAGE_SIZE_LIMIT);
         let mechanisms = services.auth.offered_mechanisms(&self.origin);
         let tls = self.origin.tls;
         let supports_sort = services.stores.level() >= posthouse_store::Request::SORT_LEVEL;

@@ -37,7 +37,7 @@ async fn oversized_literals_and_lines_are_rejected() {
         assert!(output.contains(expected), "{expected}: {output}");
     }
     let mut c = server.login("ada").await;
-    let limit = server.directory.integer(posthouse_directory::key::SMTP_MAX_MESSAGE);
+    let limit = server.directory.integer(posthouse_directory::key::MESSAGE_SIZE_LIMIT);
     let refused = c.command(&format!("APPEND INBOX {{{}}}", limit + 1)).await;
     assert!(refused.contains("NO [TOOBIG]") && !refused.contains("+ "), "{refused}");
     assert!(c.command("NOOP").await.is_ok());

@@ -42,7 +42,7 @@ pub(super) async fn handle_session(
 impl JmapContext {
     pub(super) fn capabilities(&self) -> Object {
         let core = json!({
-            "maxSizeUpload": self.directory.integer(key::SMTP_MAX_MESSAGE),
+            "maxSizeUpload": self.directory.integer(key::MESSAGE_SIZE_LIMIT),
             "maxConcurrentUpload": limits::MAX_CONCURRENT,
             "maxSizeRequest": limits::MAX_SIZE_REQUEST,
             "maxConcurrentRequests": limits::MAX_CONCURRENT,

@@ -134,7 +134,7 @@ async fn a16_oversized_requests_stop_at_advertised_limits() {
     }));
     assert_eq!(anna.calls(calls.into()).await[31][0], "error");
 
-    let max = server.directory.integer(key::SMTP_MAX_MESSAGE);
+    let max = server.directory.integer(key::MESSAGE_SIZE_LIMIT);
     let announced = anna
         .send("POST", "/jmap/upload/me", &[("content-length", &(max + 1).to_string())], "")
         .await;

@@ -95,7 +95,7 @@ fn session_config(context: &SmtpContext, mode: ListenerMode, peer: &Peer) -> Ses
             || !context.mta.tls().is_incompatible_peer(peer.address),
         tls: peer.tls.is_some(),
         limits: SessionLimits {
-            max_message_size: limit(key::SMTP_MAX_MESSAGE),
+            max_message_size: limit(key::MESSAGE_SIZE_LIMIT),
             max_recipients: usize::try_from(limit(key::SMTP_MAX_RECIPIENTS)).unwrap_or(usize::MAX),
             max_hops: usize::try_from(limit(key::SMTP_MAX_HOPS)).unwrap_or(usize::MAX),
         },

@@ -136,7 +136,7 @@ async fn submission_gets_the_same_checks_as_smtp() {
         "{abroad:?}"
     );
     let largest = 1 << 20;
-    site.set(key::SMTP_MAX_MESSAGE, &largest.to_string()).await;
+    site.set(key::MESSAGE_SIZE_LIMIT, &largest.to_string()).await;
     let large = SubmissionRequest { message: TEXT.repeat(20_000).into(), ..good.clone() };
     assert_eq!(refused(large).await, SubmissionError::TooLarge(largest));
     assert_eq!((site.spool().await.len(), site.inbox("ben").await.len()), (0, 0));

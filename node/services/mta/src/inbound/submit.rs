@@ -90,7 +90,7 @@ impl Mta {
         let peer =
             Peer { address: client, local: None, helo: String::new(), extended: true, tls: None };
         let mut mail = self.mail_from(&user, &from)?;
-        let all = self.directory.integer(key::SMTP_MAX_MESSAGE);
+        let all = self.directory.integer(key::MESSAGE_SIZE_LIMIT);
         let max_size = user.max_message_size.map_or(all, |own| own.min(all));
         let now = self.env.clock.now();
         let date_override =

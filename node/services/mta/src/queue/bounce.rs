@@ -45,6 +45,11 @@ pub(super) struct EntryUpdate {
     pub(super) due: Option<Timestamp>,
 }
 
+/// Returns whether a recipient has waited long enough for its one delay warning.
+fn is_delay_warning_due(state: &SpoolRecipient, age: Duration, lifetime: QueueLifetime) -> bool {
+    age >= lifetime.delay_warning && !state.delay_reported
+}
+
 impl EntryUpdate {
     /// Builds the update for an attempt that ended at `now`.
     pub(super) fn from_outcomes(
@@ -114,7 +119,7 @@ impl EntryUpdate {
                 SpoolOutcome::Done
             }
             DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure) => {
-                let late = age >= lifetime.delay_warning && !state.delay_reported;
+                let late = is_delay_warning_due(state, age, lifetime);
                 if late && notify & DELAY != 0 {
                     self.add_dsn(state, DsnAction::Delayed, failure);
                 }

@@ -139,7 +139,7 @@ impl QueueContext {
     pub(super) fn queue_lifetime(&self) -> QueueLifetime {
         let hours = |key| Duration::from_secs(self.directory.integer(key).saturating_mul(3600));
         QueueLifetime {
-            delay_warning: hours(key::QUEUE_DELAY_HOURS),
+            delay_warning: hours(key::DELAY_WARNING_HOURS),
             max_age: hours(key::QUEUE_LIFETIME_HOURS),
         }
     }
