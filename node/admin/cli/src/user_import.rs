@@ -168,7 +168,7 @@ async fn import_table(
         eprintln!("The column {} is not known and not read.", json!(column));
     }
     for note in notes {
-        eprintln!("{}", sanitized(note));
+        eprintln!("{}", sanitized(&note));
     }
     if dry_run {
         return Ok(rows);
