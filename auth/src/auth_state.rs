@@ -47,18 +47,20 @@ use crate::{
 /// The minimum response time for a failed password login. It makes unknown users, wrong passwords
 /// and lockouts indistinguishable.
 const MIN_FAILURE_DELAY: Duration = Duration::from_millis(300);
-/// The maximum number of concurrent password checks for one account. Without it, parallel guesses
-/// could outrun the lockout.
+/// The maximum number of concurrent password checks for one account. Without this limit, an
+/// attacker could submit many guesses in parallel before the lockout takes effect.
 const MAX_CONCURRENT_ATTEMPTS: usize = 3;
-/// The maximum number of Kerberos logins queued for a thread. Each takes less than a millisecond.
+/// The maximum number of Kerberos logins that wait for a thread. Each takes less than a
+/// millisecond.
 const MAX_KERBEROS_QUEUED: usize = 1_024;
 /// The maximum number of concurrent password checks against a KDC.
 const MAX_KDC_CALLS: usize = 8;
 const MAX_KDC_QUEUED: usize = 64;
-/// The number of queues over which accounts are distributed.
+/// The number of semaphores that enforce [`MAX_CONCURRENT_ATTEMPTS`]. Each account is assigned to
+/// one of them by a hash.
 const QUEUE_COUNT: usize = 1_024;
 
-/// Parameters that tests reduce.
+/// Cost and delay parameters, which tests reduce so that they run faster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AuthTuning {
     pub(crate) cost: Argon2Cost,
@@ -100,14 +102,15 @@ pub(crate) struct AuthState {
     pub(crate) lockout: Lockout,
     pub(crate) sessions: SessionStore,
     pub(crate) failures: Arc<FailureLog>,
-    /// Limits how often the use of an app password is recorded.
+    /// Limits how often the last use of an app password is written to the directory.
     pub(crate) app_password_uses: HourlyThrottle<CredentialId>,
     pub(crate) last_logins: LastLoginRecorder,
     /// The password verifiers used while an external directory is unreachable.
     pub(crate) verifier_cache: Arc<VerifierCache>,
     /// Recently verified HTTP Basic credentials.
     pub(crate) auth_cache: Arc<AuthCache>,
-    /// Limits the wrong passwords that are sent to an external directory.
+    /// Limits how many wrong passwords are sent to an external directory, so that the directory
+    /// does not lock the account.
     pub(crate) upstream: UpstreamThrottle,
     /// The TOTP codes that were used on this node.
     pub(crate) used_codes: UsedCodes,
@@ -124,7 +127,7 @@ pub(crate) struct AuthState {
     pub(crate) directories: Arc<ExternalDirectories>,
     pub(crate) replays: Arc<ReplayCache>,
     pub(crate) certificates: ClientCertificates,
-    /// Whether SCRAM works for every user.
+    /// Whether SCRAM works for every user, which decides whether it is advertised.
     pub(crate) scram: Arc<scram_availability::ScramAvailability>,
     /// The verifier of OAUTHBEARER tokens.
     pub(crate) bearer: OnceLock<Arc<dyn TokenVerifier>>,

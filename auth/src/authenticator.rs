@@ -50,7 +50,8 @@ impl Authenticator {
         tuning: AuthTuning,
     ) -> Result<Self, String> {
         let clock = Environment::real().clock;
-        // Hashing the dummy verifier with Argon2 and reading the vault key both block.
+        // Opening the state runs on a blocking thread, because it computes an Argon2 hash (the
+        // dummy verifier) and reads the vault key from disk.
         let opened =
             tokio::task::spawn_blocking(move || AuthState::open(directory, options, tuning, clock));
         let inner = Arc::new(opened.await.map_err(|e| e.to_string())??);
@@ -83,8 +84,8 @@ impl Authenticator {
         let _ = self.inner.bearer.set(verifier);
     }
 
-    /// Returns whether the mechanism can be used. [`Authenticator::offered_mechanisms`] may still
-    /// omit it.
+    /// Returns whether the mechanism can be used on this connection. A usable mechanism is not
+    /// necessarily advertised; see [`Authenticator::offered_mechanisms`].
     fn is_available(&self, spec: &MechanismSpec, origin: &LoginOrigin) -> bool {
         spec.services.contains(&origin.service)
             && (origin.tls || !self.needs_tls(spec))
@@ -104,7 +105,8 @@ impl Authenticator {
     }
 
     fn needs_tls(&self, spec: &MechanismSpec) -> bool {
-        // Only the Kerberos mechanisms can work without TLS.
+        // Only the Kerberos mechanisms can work without TLS, and a setting can require TLS for them
+        // too.
         spec.needs_tls || self.inner.directory.flag(key::KERBEROS_TLS)
     }
 
@@ -233,7 +235,8 @@ impl Authenticator {
         self.inner.admission.check_access_rules(account, origin).is_ok()
     }
 
-    /// Starts monitoring a session of a protocol with long-lived connections.
+    /// Starts monitoring the session of a long-lived connection, such as IMAP. The returned handle
+    /// reports when the session must end, for example because the account was disabled.
     pub fn watch_session(&self, identity: &Identity, origin: &LoginOrigin) -> SessionWatch {
         self.inner.session_monitor.watch(identity.grant.clone(), origin.service, origin.address)
     }
@@ -282,7 +285,7 @@ impl Authenticator {
     }
 
     /// Encrypts a secret for the replicated directory, with a key that is stored in the node's data
-    /// directory.
+    /// directory. The same `context` is required to decrypt it.
     pub fn seal(&self, context: &str, secret: &[u8]) -> Vec<u8> {
         self.inner.vault.seal(context, secret)
     }
@@ -333,7 +336,8 @@ impl Authenticator {
         self.inner.failures.newest(name, limit, same)
     }
 
-    /// Removes the Posthouse lockout of an account or IP address.
+    /// Lifts the lockout that Posthouse has imposed on an account or IP address. A lockout in an
+    /// external directory is not affected.
     pub async fn unlock(&self, name: &str) {
         let subject = match name.parse::<IpAddr>() {
             Ok(address) => Some(LockoutSubject::network(address)),

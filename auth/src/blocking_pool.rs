@@ -98,7 +98,8 @@ impl BlockingPool {
             let mut next = Some(work);
             while let Some(work) = next {
                 let claimed = work.lock().take();
-                // After a panic, the caller sees its channel close.
+                // A panic is caught so that this thread goes on to the next job. The job's caller
+                // sees its result channel close.
                 let _ = claimed.map(|work| catch_unwind(AssertUnwindSafe(work)));
                 let mut queue = queue.lock();
                 next = queue.jobs.pop_front();

@@ -41,8 +41,8 @@ impl AuthContext {
         known.map_or_else(|| account.0.to_string(), |account| account.name.clone())
     }
 
-    /// Returns the credential with this id if it exists. An unreadable credential authenticates
-    /// nobody.
+    /// Returns the credential with this id if it exists. An unreadable credential is treated as
+    /// missing, so nobody can authenticate with it.
     pub(crate) fn credential<T: DeserializeOwned>(
         &self,
         account: AccountId,
@@ -51,7 +51,8 @@ impl AuthContext {
         self.try_credential(account, id).ok().flatten()
     }
 
-    /// Works like [`Self::credential`] for a record whose absence would grant access.
+    /// Works like [`Self::credential`], but returns an error for an unreadable record. Use this
+    /// function if treating the record as missing would grant access.
     pub(crate) fn try_credential<T: DeserializeOwned>(
         &self,
         account: AccountId,

@@ -1,4 +1,4 @@
-//! Credentials other than the password verifier. Each is one document in
+//! Credentials other than the password verifier (the stored password hash). Each is one document in
 //! [`DocumentSpace::Credential`], keyed by the account id followed by the credential id.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -30,7 +30,7 @@ pub(crate) mod fixed {
     pub(crate) const SCRAM_SHA_256: CredentialId = id(2);
     /// The second factor for web logins.
     pub(crate) const TOTP: CredentialId = id(3);
-    /// The session epoch of the account.
+    /// The account's session epoch, a counter that is incremented to end all its sessions.
     pub(crate) const SESSIONS: CredentialId = id(5);
     /// The metadata and history of a local password.
     pub(crate) const PASSWORD: CredentialId = id(6);

@@ -20,8 +20,9 @@ impl AuthContext {
         let addresses = parse_domain_addresses(&self.directory.text(key::DOMAIN_ADDRESSES)).ok()?;
         let (_, domain) = addresses.into_iter().find(|(address, _)| *address == local)?;
         let qualified = self.directory.canonical_name(&format!("{}@{domain}", name.trim()));
-        // A login name is not a mail address. The user with this name takes precedence over the
-        // user who owns the matching address, so any name that resolves to the former is used.
+        // One user can have the login name `name` while another owns the mail address
+        // `name@domain`. The login name takes precedence, so the result is any name that resolves
+        // to the first user.
         let Some(account) = self.directory.called(name.trim(), &domain) else {
             return self.directory.login(&qualified).map(|_| qualified);
         };

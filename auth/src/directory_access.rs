@@ -11,7 +11,7 @@ use posthouse_directory::{
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
 
-/// The cluster level that introduces documents.
+/// The cluster feature level from which the directory can store documents (JSON records).
 const MIN_LEVEL_DOCUMENTS: u32 = 4;
 
 pub(crate) trait DirectoryAccess: Send + Sync + 'static {
@@ -28,7 +28,7 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Iterates over all users without copying a large directory at once.
     fn users(&self) -> Box<dyn Iterator<Item = Account>>;
     /// Returns one spelling for all variants of a name that [`DirectoryAccess::login`] treats as
-    /// equal. It is used for unknown names.
+    /// equal. It is used for a name that may match no account.
     fn canonical_name(&self, name: &str) -> String;
     fn rights(&self, id: AccountId) -> Rights;
     fn sources(&self) -> Vec<Arc<SourceSpec>>;
@@ -38,7 +38,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     fn text(&self, key: &str) -> String;
     fn secret(&self, name: &str) -> Option<Arc<Vec<u8>>>;
     fn ephemeral(&self, space: &str, key: &[u8]) -> Option<Arc<Vec<u8>>>;
-    /// Returns all unexpired entries of a space.
+    /// Returns all unexpired entries of an ephemeral space, which is a namespace of replicated
+    /// entries that expire, such as sessions or lockouts.
     fn ephemerals(&self, space: &str) -> Vec<(Vec<u8>, Arc<Vec<u8>>)>;
     fn document(&self, space: DocumentSpace, key: &[u8]) -> Option<Arc<str>>;
     /// Returns all documents of a space whose keys begin with `prefix`.
@@ -57,7 +58,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     fn groups(&self, id: AccountId) -> Vec<AccountId>;
     /// Works like [`DirectoryAccess::groups`] but includes disabled groups.
     fn memberships(&self, id: AccountId) -> Vec<AccountId>;
-    /// Returns the users and groups that are delegates of a shared mailbox in its directory.
+    /// Returns the users and groups that are delegates of a shared mailbox, according to the
+    /// directory that defines the mailbox.
     fn delegates(&self, mailbox: AccountId) -> Vec<AccountId>;
     /// Returns whether documents can be stored, which requires a sufficient cluster level or a
     /// single node.

@@ -44,13 +44,13 @@ pub enum AuthError {
     /// The key that the ticket needs is not in the keytab (kvno, enctype, name).
     #[error("no key for the ticket: {0}")]
     NoKey(String),
-    /// The ticket has expired or is not yet valid.
+    /// The Kerberos ticket has expired or is not yet valid.
     #[error("the ticket is not valid now: {0}")]
     TicketTime(String),
     /// The channel bindings do not match, which indicates a man in the middle.
     #[error("channel bindings do not match")]
     ChannelBinding,
-    /// The Kerberos authenticator has been used before.
+    /// The Kerberos authenticator has been used before, which indicates a replayed login.
     #[error("the authenticator was used before")]
     Replay,
     /// The directory is unavailable, for example because no domain controller responded.
@@ -90,7 +90,7 @@ pub enum AuthError {
     /// The client cancelled the exchange.
     #[error("cancelled by the client")]
     Cancelled,
-    /// Too many logins are being verified.
+    /// Too many logins are being verified at once. The client can retry later.
     #[error("too many sign-ons at once")]
     Busy,
     /// An error that is specific to NTLM.
@@ -105,7 +105,8 @@ pub enum AuthError {
     /// The name (first field) belongs to an account here, but the authenticated SID (second field) is not that account's.
     #[error("{0} was authenticated as {1}, which is not the SID of the account with that name")]
     SidMismatch(String, String),
-    /// The ticket of an Active Directory user has no verified PAC with a SID.
+    /// The ticket of an Active Directory user has no verified Privilege Attribute Certificate (PAC)
+    /// that contains the user's SID.
     #[error("the ticket of {0} has no verified PAC")]
     NoPac(String),
 }

@@ -23,8 +23,8 @@ impl SessionEpoch {
     }
 }
 
-/// The state at login that must remain valid for a session to continue. It is also stored as part
-/// of a web session.
+/// A record of the account's state and credentials at login. The session ends as soon as any of
+/// them is no longer valid. A web session stores this record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SessionGrant {
     pub(crate) account: AccountId,
@@ -38,8 +38,8 @@ pub(crate) struct SessionGrant {
     pub(crate) credential: Option<CredentialId>,
     #[serde(default)]
     pub(crate) epoch: u64,
-    /// The proxy user's own grant, in a proxy session. The session ends when either grant becomes
-    /// invalid.
+    /// In a session in which one user acts as another, the grant of the user who authenticated. The
+    /// session ends when either grant becomes invalid.
     #[serde(default)]
     pub(crate) acting: Option<Box<SessionGrant>>,
 }

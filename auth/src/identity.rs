@@ -1,4 +1,4 @@
-//! The origin of a login and the resulting identity.
+//! Describes where a login comes from ([`LoginOrigin`]) and whom it authenticates ([`Identity`]).
 
 use std::{net::IpAddr, sync::Arc};
 

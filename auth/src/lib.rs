@@ -4,8 +4,13 @@
 //! Every protocol calls [`Authenticator`] and receives an [`Identity`] or an [`AuthError`]. SASL
 //! exchanges are run by [`SaslDriver`], or by [`Base64Driver`] if the messages are still encoded.
 //! HTTP uses an [`Exchange`] directly.
-// This is `deny` rather than `forbid` because the GSS-API bindings need unsafe code. Each such
-// module states its reason.
+//!
+//! The *directory* is the cluster's replicated database of accounts and settings. A *source* is an
+//! external directory, such as Active Directory, from which accounts are synchronised. A *mapped*
+//! user comes from a source, and a *local* user exists only in Posthouse. The *vault* encrypts the
+//! secrets that are stored in the directory.
+// The lint is `deny` rather than `forbid` because the GSS-API bindings need unsafe code. Each
+// module that allows unsafe code states its reason.
 #![deny(unsafe_code)]
 
 mod auth_state;

@@ -70,8 +70,9 @@ impl Service {
 }
 
 impl Service {
-    /// Returns the service names for which clients request tickets. Outlook requests `SMTPSVC`.
-    /// Names are compared case-insensitively, as in Active Directory.
+    /// Returns the Kerberos service names for which clients of this service request tickets. For
+    /// submission, Outlook requests `SMTPSVC` instead of `smtp`. Names are compared
+    /// case-insensitively, as in Active Directory.
     pub const fn accepted_names(self) -> &'static [&'static str] {
         match self {
             Self::Imap => &["imap"],
@@ -86,29 +87,29 @@ impl Service {
 /// An authentication mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Mechanism {
-    /// RFC 4616.
+    /// SASL PLAIN (RFC 4616).
     Plain,
-    /// draft-murchison-sasl-login.
+    /// SASL LOGIN (draft-murchison-sasl-login).
     Login,
-    /// RFC 4752.
+    /// Kerberos through SASL GSSAPI (RFC 4752).
     Gssapi,
-    /// MS-SPNG within SASL.
+    /// SPNEGO (MS-SPNG) within SASL, which carries Kerberos or NTLM.
     GssSpnego,
-    /// RFC 4559 (HTTP only).
+    /// HTTP Negotiate (RFC 4559), which carries Kerberos or NTLM.
     Negotiate,
     /// A password supplied by the protocol itself: LDAP simple bind, IMAP LOGIN or an HTTP form.
     Password,
-    /// MS-NLMP, NTLMv2 only.
+    /// NTLM (MS-NLMP). Only NTLMv2 is supported.
     Ntlm,
-    /// RFC 7677.
+    /// SCRAM-SHA-256 (RFC 7677).
     ScramSha256,
-    /// RFC 7677 with channel binding.
+    /// SCRAM-SHA-256 with channel binding (RFC 7677).
     ScramSha256Plus,
-    /// RFC 4422 appendix A: a client certificate.
+    /// SASL EXTERNAL with a TLS client certificate (RFC 4422 appendix A).
     External,
-    /// RFC 7628.
+    /// An OAuth access token through SASL OAUTHBEARER (RFC 7628).
     OauthBearer,
-    /// RFC 7617 (HTTP only). It authenticates a single request.
+    /// HTTP Basic (RFC 7617), which authenticates a single request.
     Basic,
 }
 
@@ -255,7 +256,8 @@ pub fn mechanisms_markdown() -> String {
     out
 }
 
-/// The services whose authentication carries an authorization identity.
+/// The services whose authentication carries an authorization identity, with which one user asks to
+/// act as another.
 pub(crate) const PROXY_SERVICES: &[Service] =
     &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
 

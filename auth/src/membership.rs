@@ -44,8 +44,9 @@ pub use findings::{CheckStatus, DoctorFinding};
 /// The name of the keytab among the directory's secrets, which is also its encryption context.
 pub(crate) const KEYTAB: &str = "keytab";
 
-/// Returns the service classes of a machine account's SPNs: all those for which clients request
-/// tickets, and `host`, which domain controllers expect.
+/// Returns the service classes, such as `imap`, of a machine account's service principal names
+/// (SPNs): all those for which clients request tickets, and `host`, which domain controllers
+/// expect.
 pub fn services() -> Vec<&'static str> {
     let all = [Service::Imap, Service::Submission, Service::Pop3, Service::Ldap, Service::Http];
     all.into_iter().flat_map(Service::accepted_names).copied().chain(["host"]).collect()
@@ -179,8 +180,8 @@ impl Membership {
             let put = this.auth.put_keytab(actor, &merged).await;
             drop(lease);
             let entries = put.map_err(MembershipError::BadKeytab)?;
-            // The health check reports mismatched keys on the admin console's start page before a
-            // user's ticket is rejected.
+            // A health check is started now, so that the admin console's start page reports
+            // mismatched keys before a user's ticket is rejected.
             let check = this.clone();
             tokio::spawn(async move { check.doctor().await });
             Ok(entries)
@@ -249,7 +250,8 @@ async fn run_to_completion<T: Send + 'static>(
     done.unwrap_or_else(|e| Err(MembershipError::WriteFailed(e.to_string())))
 }
 
-/// Returns a target for a domain whose controllers are discovered through DNS.
+/// Returns the connection parameters for joining a domain whose controllers are discovered through
+/// DNS.
 pub fn target(domain: &str) -> JoinTarget {
     JoinTarget {
         domain: domain.trim().trim_end_matches('.').to_lowercase(),

@@ -47,11 +47,11 @@ pub enum Step {
     /// The server sends this challenge and waits for the client's response.
     Challenge(Vec<u8>),
     /// Authentication succeeded. `last` is sent with the success reply, or as a final challenge if
-    /// the protocol has no success data.
+    /// the protocol's success reply cannot carry data.
     Done {
         /// The authenticated user.
         identity: Identity,
-        /// The additional data with success.
+        /// The final data for the client ("additional data with success" in RFC 4422).
         last: Option<Vec<u8>>,
     },
     /// Authentication failed. The failure has already been counted, logged and recorded.

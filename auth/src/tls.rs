@@ -171,6 +171,7 @@ fn build(
             builder.with_client_cert_verifier(Arc::new(verifier))
         }
     };
-    // Each connection replaces this resolver with its own.
+    // This resolver is a placeholder. Each connection replaces it with its own, which remembers the
+    // certificate that the client received.
     Ok(builder.with_cert_resolver(Arc::new(CertResolver::new(certificates.clone(), None))))
 }

@@ -32,10 +32,10 @@ pub(crate) const NETLOGON: Interface = Interface {
 
 /// The maximum size of a reassembled response. It allows for a user in thousands of groups.
 const MAX_RESPONSE_SIZE: usize = 256 << 10;
-/// Sealed data is padded to a multiple of this size.
+/// Sealed (signed and encrypted) data is padded to a multiple of this size.
 const SEAL_BLOCK_SIZE: usize = 16;
-/// The faults that occur before a call is dispatched: access denied, and a security package error
-/// (MS-ERREF §2.2).
+/// The fault codes that a server returns before it dispatches a call, which prove that the call was
+/// not executed: access denied, and a security package error (MS-ERREF §2.2).
 const PRE_DISPATCH_FAULTS: [u32; 2] = [5, 1825];
 
 /// The state of a connection that is bound, or about to be bound, to an interface.
@@ -121,7 +121,8 @@ impl Association {
         Ok(())
     }
 
-    /// Builds a request PDU. `confounder` must be random.
+    /// Builds a request PDU. `confounder` must be random: it is encrypted ahead of the data when
+    /// the request is sealed.
     pub(crate) fn request(
         &mut self,
         opnum: u16,

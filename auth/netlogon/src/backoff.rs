@@ -1,4 +1,5 @@
-//! Exponential backoff for failed controllers, so that not every login has to wait for them.
+//! Exponential backoff for failed domain controllers, so that logins do not each wait for a timeout
+//! on the same controller.
 
 use std::collections::HashMap;
 

@@ -53,7 +53,7 @@ pub struct LogonDeadlines {
 
 /// Maintains a session with one controller, and establishes a new one when it is lost. A machine
 /// account has only one session per controller, so another client that uses the same account can
-/// invalidate this one.
+/// invalidate this client's session.
 #[derive(Default)]
 pub struct NetlogonClient {
     /// The current session. A caller holds the lock until its response arrives, so there is one
@@ -71,8 +71,8 @@ struct NetlogonSession {
 }
 
 impl NetlogonClient {
-    /// Asks a controller to validate an NTLM response. The response is never evaluated twice,
-    /// because controllers count failures.
+    /// Asks a controller to validate an NTLM response. The NTLM response is never evaluated twice,
+    /// because each failure counts towards the lockout of the user's account.
     ///
     /// # Errors
     /// See [`LogonError`].
@@ -89,8 +89,9 @@ impl NetlogonClient {
         let mut retried = false;
         loop {
             let connected = self.ensure_session(slot.take(), config, deadlines.connect).await;
-            // The session is put back only after its response has arrived, so that a late response
-            // cannot be matched to the next request.
+            // The session is returned to `slot` only after the response has arrived. A session that
+            // times out is dropped, so that its late response cannot be matched to the next
+            // request.
             let mut session = connected.map_err(LogonError::NotSent)?;
             let response = session.channel.logon(&mut session.connection, logon);
             match timeout_at(deadlines.response.min(Instant::now() + LOGON_TIMEOUT), response).await
@@ -186,7 +187,7 @@ impl NetlogonClient {
         let secrets: Arc<[Key]> = config.secrets().into();
         let mut controllers = config.controllers().await?;
         // Controllers that have not responded since their last failure are tried last. Otherwise
-        // the unresponsive ones would be retried in rotation.
+        // each unresponsive controller would be tried first again when its backoff ends.
         controllers.sort_by_key(|controller| self.backoff.has_failed(controller));
         for controller in controllers {
             match self.backoff.active_reason(&controller, Instant::now()) {

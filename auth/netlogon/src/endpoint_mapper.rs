@@ -8,7 +8,8 @@ use crate::{
 
 /// The opnum of `ept_map`.
 pub(crate) const EPT_MAP: u16 = 3;
-/// The maximum number of towers that are requested.
+/// The maximum number of protocol towers that are requested. A tower describes one endpoint as a
+/// stack of protocol layers, which are called floors.
 const MAX_TOWERS: u32 = 4;
 /// The maximum number of floors that are parsed in one tower.
 const MAX_FLOORS: u16 = 8;

@@ -52,11 +52,11 @@ impl ProtocolError {
     /// a new session may succeed.
     pub(crate) fn is_session_error(&self) -> bool {
         match self {
-            // Errors about the user's account have their own status codes. This one refers to the
-            // secure channel.
+            // Problems with the user's account have their own status codes, so `ACCESS_DENIED`
+            // means that the controller rejected the secure channel.
             Self::Status(status) => *status == ACCESS_DENIED,
             Self::Fault { executed, .. } => !executed,
-            // A new session would not help.
+            // The request would be too long for a new session as well.
             Self::TooLong => false,
             Self::Io(_) | Self::Malformed(_) | Self::BindRejected(_) => false,
         }

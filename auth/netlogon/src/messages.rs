@@ -18,12 +18,13 @@ pub(crate) mod opnum {
 /// secret.
 pub(crate) const ACCESS_DENIED: u32 = 0xc000_0022;
 
-/// WorkstationSecureChannel (MS-NRPC §2.2.1.3.13).
+/// The secure channel type WorkstationSecureChannel (MS-NRPC §2.2.1.3.13).
 const WORKSTATION_SECURE_CHANNEL: u16 = 2;
-/// NetlogonNetworkInformation (MS-NRPC §2.2.1.4.16).
+/// The logon level NetlogonNetworkInformation (MS-NRPC §2.2.1.4.16).
 const NETWORK_LOGON_LEVEL: u16 = 2;
-/// NetlogonValidationSamInfo4 (MS-NRPC §2.2.1.4.17). At this level only the seal protects the user
-/// session key, so the key is readable even if the channel's original session has been replaced.
+/// The validation level NetlogonValidationSamInfo4 (MS-NRPC §2.2.1.4.17). At this level the user
+/// session key is protected only by the encryption of the whole message, so it can be read even if
+/// the controller has since replaced the channel's session.
 const SAM_INFO4: u16 = 6;
 /// The negotiate flags that Windows domain members send (MS-NRPC §3.1.4.2).
 const NEGOTIATE_FLAGS: u32 = 0x612f_ffff;
@@ -52,8 +53,8 @@ impl NetworkLogon {
     /// one fragment, whose size limit is at least 4 KiB.
     const MAX_SIZE: usize = 3_000;
 
-    /// Returns whether the logon fits in one request. Real clients send less than half of the
-    /// limit.
+    /// Returns whether the logon fits in one request. The logons of real clients are less than half
+    /// of [`Self::MAX_SIZE`].
     pub fn is_within_size_limit(&self) -> bool {
         let texts = [&self.user, &self.domain, &self.workstation];
         let texts: usize = texts.iter().map(|text| text.encode_utf16().count() * 2).sum();
@@ -191,7 +192,7 @@ pub(crate) fn read_user_info(reader: &mut NdrReader<'_>, trailer: usize) -> Opti
     reader.take(48)?;
     let account = reader.string_header()?;
     let between: [_; 5] = read_array(|| reader.string_header())?;
-    // The logon count and the bad password count.
+    // Skips the logon count and the bad password count.
     reader.take(4)?;
     let (rid, _primary_group) = (reader.u32()?, reader.u32()?);
     let groups = usize::try_from(reader.u32()?).ok()?;
@@ -203,7 +204,7 @@ pub(crate) fn read_user_info(reader: &mut NdrReader<'_>, trailer: usize) -> Opti
     let has_domain_sid = reader.pointer()?;
     reader.take(8)?;
     let account_control = reader.u32()?;
-    // The status and counts of failures, and the number of extra SIDs.
+    // Skips the status and counts of failed logons, and the number of extra SIDs.
     reader.take(32)?;
     let has_extra_sids = reader.pointer()?;
     reader.take(trailer)?;

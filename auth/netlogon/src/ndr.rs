@@ -31,8 +31,8 @@ impl NdrWriter {
         self.raw(&value.to_le_bytes());
     }
 
-    /// Writes a length or count. A value that overflows saturates, since it exceeds the size of any
-    /// message that is sent.
+    /// Writes a length or count as 32 bits. A larger value is written as `u32::MAX`, which is
+    /// harmless because no message of that size is ever sent.
     fn count(&mut self, value: usize) {
         self.u32(u32::try_from(value).unwrap_or(u32::MAX));
     }

@@ -12,12 +12,12 @@ const SERIALIZATION_HEADER: [u8; 4] = [1, 0x10, 8, 0];
 /// Returns the SID in a `UPN_DNS_INFO` buffer (MS-PAC §2.10). Domain controllers without the updates of November 2021 omit it.
 pub fn sid_in_upn_dns_info(buffer: &[u8]) -> Option<Vec<u8>> {
     let mut reader = NdrReader::new(buffer);
-    // The lengths and offsets of the UPN and the DNS domain name.
+    // Skips the lengths and offsets of the UPN and the DNS domain name.
     reader.take(8)?;
     if reader.u32()? & HAS_SID == 0 {
         return None;
     }
-    // The length and offset of the sAMAccountName.
+    // Skips the length and offset of the sAMAccountName.
     reader.take(4)?;
     let (length, offset) = (usize::from(reader.u16()?), usize::from(reader.u16()?));
     buffer.get(offset..offset + length).map(<[u8]>::to_vec)

@@ -27,7 +27,7 @@ impl Authenticator {
         last_login::since(&*self.inner.directory, since)
     }
 
-    /// Returns all proxy grants.
+    /// Returns all proxy grants, which allow an account or a group's members to act as other users.
     pub fn proxies(&self) -> Vec<(AccountId, ProxyGrant)> {
         proxy_authz::list_grants(&*self.inner.directory)
     }

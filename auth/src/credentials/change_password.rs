@@ -1,5 +1,6 @@
-//! Self-service password changes. A local password is changed here, and a mapped user's password in
-//! the external directory. An expired password is valid for this purpose only.
+//! Self-service password changes. A local user's password is changed in Posthouse, and a mapped
+//! user's password in the external directory. An expired password is accepted for changing the
+//! password, but for nothing else.
 
 use std::sync::Arc;
 
@@ -91,7 +92,7 @@ impl Authenticator {
         let new = Password::new(new)?;
         password::change::change(&inner.directories, &account, old, &new).await?;
         inner.verifier_cache.invalidate(account.id).await;
-        // A password that was wrong before the change may be correct now.
+        // The remembered wrong passwords are cleared, because one of them may be the new password.
         inner.upstream.reset(account.id).await;
         inner.verifier_cache.store(&account, &new);
         let audit_entry =
@@ -101,8 +102,9 @@ impl Authenticator {
         let ended = inner.directory.change(Actor::Account(account.id), Change::All(changes)).await;
         match ended {
             Ok(()) => Ok(self.advance_session_epoch(identity)),
-            // The external directory already has the new password, so the change cannot be rolled
-            // back.
+            // The old sessions could not be ended. The password change is still reported as
+            // successful, because the external directory already has the new password and that
+            // cannot be rolled back.
             Err(error) => {
                 tracing::warn!(target: "warning", %error, "sessions of a former password go on");
                 Ok(identity)

@@ -1,5 +1,6 @@
-//! Credentials derived from a local password in addition to its verifier. Both setting a password
-//! ([`super::NewPassword`]) and verifying one go through this module.
+//! Credentials that are derived from a local password in addition to its verifier, such as the NT
+//! hash and the SCRAM keys. They are derived when a password is set ([`super::NewPassword`]), and
+//! missing ones are added after a successful login.
 
 use std::sync::Arc;
 

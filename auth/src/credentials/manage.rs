@@ -65,8 +65,9 @@ impl Authenticator {
         self.inner.totp_confirm(actor, account, code).await
     }
 
-    /// Moves an identity to the next session epoch, so that the session that enabled the second
-    /// factor survives while all other sessions of the account end.
+    /// Moves an identity to the next session epoch. Call this after a change that ends all sessions
+    /// of the account, such as enabling the second factor, so that the session that made the change
+    /// survives.
     pub fn advance_session_epoch(&self, identity: Identity) -> Identity {
         let mut identity = identity;
         identity.grant.epoch = SessionEpoch { epoch: identity.grant.epoch }.next().epoch;

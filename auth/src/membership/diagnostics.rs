@@ -17,7 +17,8 @@ use crate::{Service, verify::keytab::KeytabEntry};
 
 /// The clock skew above which a warning is reported, in seconds.
 const SKEW_WARNING_SECS: i64 = 60;
-/// The number of days by which a machine password may exceed its maximum age.
+/// The number of days by which a machine password may exceed its maximum age before the health
+/// check warns about it.
 const PASSWORD_GRACE_DAYS: i64 = 7;
 
 impl Membership {
@@ -116,7 +117,8 @@ impl Membership {
         let local: Vec<&KeytabEntry> =
             acceptor.keytab.entries.iter().filter(|entry| entry.realm == realm).collect();
         if local.is_empty() && spec.kind == SourceKind::Ldap {
-            // A generic LDAP directory need not have a Kerberos realm.
+            // A generic LDAP directory need not have a Kerberos realm, so having no keys for it is
+            // not a problem.
             return;
         }
         let missing = missing_principals(&self.hosts(&[]), &local);
@@ -232,8 +234,9 @@ impl Membership {
     }
 }
 
-/// Returns the service principals that clients request and that are missing from `entries`. If the
-/// keytab has a host name other than those of the nodes, clients are assumed to use that name.
+/// Returns the service principals that clients request and that are missing from `entries`. The
+/// nodes' own host names are checked too, unless the keytab names another host, in which case
+/// clients are assumed to connect to that host.
 fn missing_principals(nodes: &[String], entries: &[&KeytabEntry]) -> Vec<String> {
     let services =
         [Service::Imap, Service::Submission, Service::Pop3, Service::Ldap, Service::Http];

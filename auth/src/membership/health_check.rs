@@ -19,8 +19,8 @@ const RECHECK_INTERVAL: Duration = Duration::from_mins(15);
 const RESULT_TTL: Duration = Duration::from_hours(3);
 /// The maximum number of stored problems.
 const MAX_PROBLEMS: usize = 20;
-/// The maximum length of each text, in bytes, so that the whole result fits into one ephemeral
-/// value.
+/// The maximum length of each message and remedy, in bytes, so that the whole result fits into one
+/// ephemeral directory entry.
 const MAX_TEXT_LEN: usize = 700;
 /// Checks whose findings the admin console's start page already shows by other means.
 const REPORTED_ELSEWHERE: &[&str] = &["reading", "keytab"];

@@ -157,10 +157,10 @@ impl Membership {
         })
     }
 
-    /// Stores the new password of an existing machine account as pending. If the join is
-    /// interrupted, [`Membership::maintain`] determines which password the directory has. Returns
-    /// the password to set, which is the already pending one if there is one, because that may be
-    /// in effect.
+    /// Stores the new password of an existing machine account as pending, and returns the password
+    /// to set in the external directory. If a password is already pending, that one is returned
+    /// instead, because the directory may already have it. If the join is interrupted,
+    /// [`Membership::maintain`] determines which password the directory has.
     async fn stage_password(
         &self,
         actor: &Actor,
@@ -173,7 +173,8 @@ impl Membership {
         }
         machine.pending = Some(self.new_key(machine.current.kvno.saturating_add(1), &password));
         machine.previous.retain(|key| self.decrypt_password(key).is_some());
-        // Without the current password, no keytab can be built for the pending one.
+        // The pending password is stored only if the current one can be decrypted, because the
+        // keytab that is stored with it needs the keys of both.
         if self.decrypt_password(&machine.current).is_some() {
             self.store_machine(actor.clone(), source, &machine, Vec::new()).await?;
         }

@@ -7,7 +7,8 @@ use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusedError, Direct
 
 use super::{Membership, MembershipError};
 
-/// The ephemeral space of the lease, which has a single key.
+/// The ephemeral space (a namespace of expiring directory entries) that holds the lease under a
+/// single key.
 const SPACE: &str = "machine";
 const KEY: &[u8] = b"lease";
 /// The time after which the lease expires. It exceeds the duration of a join with all its retries.

@@ -58,8 +58,8 @@ impl Membership {
             || machine.services != service_list()
     }
 
-    /// Returns whether the password is too old or a node was removed since it was set. Every node
-    /// can decrypt the keytab, and a service key allows forging a ticket for any user.
+    /// Returns whether the password is too old or a node was removed since it was set. A removed
+    /// node may still have the keytab, whose service keys allow forging a ticket for any user.
     fn is_rotation_due(&self, machine: &join::Machine) -> bool {
         if machine.current.removed_nodes < self.directory.removed_nodes().len() {
             return true;

@@ -16,8 +16,8 @@ impl Membership {
     ///
     /// With `replace`, every service principal gets new keys, even if another system holds its
     /// keys, and tickets for the old keys are rejected. Unrelated keys are kept. In Active
-    /// Directory, `administrator` is the account that owns the SPNs, and the keys of that account
-    /// are derived.
+    /// Directory, `administrator` is the account that owns the SPNs, and the keys are derived from
+    /// that account's password.
     ///
     /// # Errors
     /// See [`MembershipError`]. Keys that were created before the error are in use.

@@ -18,7 +18,8 @@ use posthouse_sources::join::{
 
 use super::{MachineAccount, Membership, MembershipError, run_to_completion};
 
-/// The time allowed for the other nodes to load the new keytab.
+/// The time allowed for the other nodes to load the new keytab before the password is changed in
+/// the external directory.
 const PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 
 /// The result of a password rotation.
@@ -35,7 +36,8 @@ pub struct RotateReport {
 
 impl Membership {
     /// Changes the password of a source's machine account. With `forget`, tickets for previous keys
-    /// are rejected immediately, because a stolen key allows forging a ticket for any user.
+    /// are rejected immediately instead of after the overlap period. Use it if a key may have been
+    /// stolen, because a key allows forging a ticket for any user.
     ///
     /// # Errors
     /// See [`MembershipError`]. After an error, either the previous password is still valid or

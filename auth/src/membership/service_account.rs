@@ -61,7 +61,8 @@ impl Membership {
             return findings.ok("keys", success_detail);
         };
         let reader = DirectoryCredentials { user: spec.bind_name.clone(), password };
-        // The sync check already reports a bind account that cannot log in.
+        // A bind account that cannot log in is not reported here, because the sync check already
+        // reports it.
         let Ok(account) = join::read_user_account(&JoinTarget::from_source(spec), &reader).await
         else {
             return findings.ok("keys", success_detail);

@@ -21,8 +21,10 @@ const AUTO_RENEWAL_WARNING: i64 = 30 * DAY;
 const PROVIDE_CA_REMEDY: &str = "Give the certificate (PEM) of the authority that signs those of the controllers: for a joined directory by posthouse directory join --replace --ca-file FILE, for others in the source on the page Directories.";
 
 impl Membership {
-    /// Returns the CAs that issued the certificate that the administrator accepted. If none is
-    /// found, returns the target's configured certificate, with a warning if that is a pinned one.
+    /// Returns the certificates to trust for a domain, and an optional warning. These are the CAs
+    /// that issued the controller certificate that the administrator accepted. If no CA is found,
+    /// the target's configured certificate is returned, with a warning if it pins a single
+    /// controller.
     pub(super) async fn discover_cas(
         &self,
         target: &JoinTarget,
@@ -92,7 +94,8 @@ impl Membership {
 
     async fn store_cas(&self, spec: &SourceSpec, ca: String) -> Result<(), MembershipError> {
         let _lease = self.lease().await?;
-        // The source may have been changed in the meantime.
+        // Nothing is stored if the source was removed, or its trusted certificates were changed,
+        // while the CAs were being looked up.
         let Some(now) = self.source(spec.id).filter(|now| now.ca == spec.ca) else { return Ok(()) };
         let text = format!(
             "the source {} trusts the authorities of {} instead of one controller's own certificate",

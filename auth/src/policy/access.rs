@@ -1,4 +1,4 @@
-//! Access rules: which users may use a service from which parse_networks. This module defines and
+//! Access rules: which users may use a service from which networks. This module defines and
 //! evaluates the [`AccessRule`] documents.
 
 use std::{net::IpAddr, sync::Arc};
@@ -122,7 +122,7 @@ impl AccessRules {
 
     pub(crate) fn load(directory: &dyn DirectoryAccess, documents: RuleDocuments) -> Self {
         let parse_rule = |(key, text): &(Vec<u8>, Arc<str>)| {
-            // The default rule admits nobody.
+            // An unreadable rule is replaced by the default rule, which admits nobody.
             let rule: AccessRule =
                 directory.decode(AccessRule::SPACE, key, text).unwrap_or_default();
             let plain = rule.networks.iter().map(|text| directory.expand_network_groups(text));
@@ -152,7 +152,8 @@ impl AccessRules {
                 .iter()
                 .any(|(rule, _)| rule.lists_service(Service::Jmap) && rule.group.is_none_or(is_in))
         };
-        // The rules of a disabled group grant nothing but still restrict.
+        // `memberships` includes disabled groups, because their rules grant nothing but still
+        // restrict.
         if has_jmap_rule(|directory, account| directory.memberships(account)) {
             by(Service::Jmap)?;
         }

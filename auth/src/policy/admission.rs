@@ -97,8 +97,9 @@ impl Admission {
     }
 
     /// Rejects a password-only login to an account that has a second factor. Mail clients cannot
-    /// prompt for a code, so they must use an app password or Kerberos. The setting that relaxes
-    /// this does not apply to HTTP, where the password alone never starts a session.
+    /// prompt for a code, so they must use an app password or Kerberos. Turning off
+    /// `TOTP_APP_PASSWORDS_ONLY` allows such logins, except over HTTP, where the password alone
+    /// never starts a session.
     fn check_password_only_login(
         &self,
         account: AccountId,

@@ -1,8 +1,9 @@
 //! Lockout after repeated failures, per account and per address.
 //!
 //! Each node counts failures in memory and publishes them to the other nodes in increments
-//! ([`cluster_counts`]). Locks are replicated immediately, in batches. A flood of failures therefore does
-//! not cause a flood of writes. Unknown names are not counted, because their logins fail anyway.
+//! ([`cluster_counts`]). Locks are replicated immediately, in batches. A flood of failures
+//! therefore does not cause a flood of writes. A name that matches no account has no counter of its
+//! own, because its logins fail anyway.
 //!
 //! A lock applies to passwords only. Kerberos tickets cannot be guessed, so an attacker cannot lock
 //! out a user who has a ticket.
@@ -29,7 +30,7 @@ const MAX_PENDING_LOCKS: usize = 1_024;
 /// The maximum number of locks in one write.
 const BATCH_SIZE: usize = 64;
 
-/// The subject of a failure counter or lock.
+/// The account, second factor or client address to which a failure counter or lock applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum LockoutSubject {
     Account(AccountId),
@@ -274,7 +275,8 @@ async fn replicate(
                     }
                 }
             }
-            // The lock applies on this node until it expires. Other nodes keep their own counts.
+            // The locks could not be replicated, so they apply on this node only, until they
+            // expire. Other nodes keep their own counts.
             Err(error) => {
                 tracing::warn!(target: "warning", %error, "a lock-out holds on this node only");
             }

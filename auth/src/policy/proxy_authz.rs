@@ -48,8 +48,9 @@ pub struct ProxyGrant {
     pub domains: Vec<Uuid>,
 }
 
-/// The stored form of a proxy grant. Older releases read only `networks`, and an unparsable list
-/// allows nothing, so they treat a limited grant as no grant rather than as an unlimited one.
+/// The stored form of a proxy grant. A grant that is limited by service or target is stored in
+/// `limited`, and `networks` then holds an unparsable marker. Older releases read only `networks`,
+/// so they treat such a grant as allowing nothing rather than as unlimited.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StoredProxyGrant {
@@ -179,7 +180,8 @@ impl ProxyAuthorizer {
         let directory = &ctx.directory;
         let mut authzid = ctx.qualify_name(authzid, origin);
         // With Kerberos, clients send the login name that the user entered as the authorization
-        // identity.
+        // identity. If it names the user and a shared mailbox, as in `EXAMPLE\anna\info`, the
+        // mailbox is the target.
         if let Some((own, mailbox)) = delegates::split_login_name(ctx, &authzid, origin)
             && directory.login(&own).is_some_and(|own| own.id == identity.account.id)
         {

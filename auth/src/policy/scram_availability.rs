@@ -67,7 +67,8 @@ impl ScramAvailability {
             while let Some(this) = this.upgrade() {
                 if !this.stale.swap(false, Ordering::SeqCst) {
                     this.refreshing.store(false, Ordering::SeqCst);
-                    // A concurrent caller may have set `stale` without starting a task.
+                    // A concurrent caller may have set `stale` while `refreshing` was still set,
+                    // and so started no task. The flag is therefore checked again.
                     if this.stale.load(Ordering::SeqCst) {
                         this.refresh();
                     }

@@ -2,11 +2,12 @@
 //! an account in the external directory through Posthouse. The same wrong password is never sent
 //! twice.
 //!
-//! Each wrong password occupies a replicated slot, which holds its keyed hash, for the length of a
-//! window. An account's first failure is recorded after the fact. From then on, a slot is reserved
-//! with a random value before the controller is contacted, and receives the hash only after the
-//! response. An attempt that gets no response also keeps a slot. A node without a quorum uses half
-//! of the slots.
+//! Each account has a fixed number of replicated *slots*, one for each failure that is allowed
+//! within a time window. A wrong password occupies a slot, which holds its keyed hash, until the
+//! window ends. An account's first failure is recorded only after the controller has responded.
+//! From then on, a slot is reserved with a random value before the controller is contacted, and
+//! receives the hash only after the response. An attempt that gets no response also keeps a slot. A
+//! node without a quorum uses half of the slots.
 
 use std::{
     collections::HashMap,
@@ -40,13 +41,14 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of accounts whose failures are recorded on this node only.
 const MAX_ACCOUNTS: usize = 65_536;
 
-/// The number of queues over which accounts are distributed.
+/// The number of semaphores that serialise attempts. Each account is assigned to one of them by a
+/// hash.
 const QUEUE_COUNT: usize = 1_024;
 
 type Hash = [u8; 8];
 
-/// How long a successful login from an address allows one extra attempt from there when all slots
-/// are occupied.
+/// How long a credit stays valid. A credit is earned by a successful login, and allows one extra
+/// attempt from the same address when all slots are occupied.
 const CREDIT_LIFETIME: Duration = Duration::from_secs(12 * 3_600);
 
 pub(crate) struct UpstreamThrottle {
@@ -120,8 +122,8 @@ impl UpstreamThrottle {
             };
             match reserved {
                 Ok(reserved) => reserved,
-                // A secret that is probably correct is sent anyway, so that an attacker's guesses
-                // do not lock out the owner.
+                // No slot is free, but a secret that is probably correct is sent anyway, so that an
+                // attacker's guesses do not lock out the account's owner.
                 Err(_) if likely_correct.await => None,
                 Err(reason) => return Err(VerifyError::NotSent(reason)),
             }
@@ -138,7 +140,7 @@ impl UpstreamThrottle {
             Err(VerifyError::NoResponse(_)) => {
                 self.record_failure(account.id, rand::random(), limit).await
             }
-            // The failure was not known to be caused by the password, so the slot is released.
+            // The attempt failed for a reason other than a wrong password, so the slot is released.
             Err(_) => {
                 if let Some(slot) = reserved {
                     self.release_slots(account.id, &[slot]).await;
@@ -163,8 +165,9 @@ impl UpstreamThrottle {
         short
     }
 
-    /// Grants one extra attempt after the directory has accepted a secret that cannot be recognised
-    /// again, such as an NTLM response, which differs every time.
+    /// Grants a credit, which allows one extra attempt from this address when all slots are
+    /// occupied. It is called after the directory has accepted a secret that cannot be recognised
+    /// as correct next time, such as an NTLM response, which differs at every login.
     pub(crate) fn grant_credit(&self, account: AccountId, address: IpAddr) {
         let now = self.ctx.now();
         let mut credits = self.credits.lock();
@@ -271,8 +274,8 @@ impl UpstreamThrottle {
         let _ = tokio::time::timeout(WRITE_TIMEOUT, change).await;
     }
 
-    /// Releases all slots after a successful login or an unlock, which also resets the directory's
-    /// own counter.
+    /// Releases all slots of an account after a successful login or an unlock. A successful login
+    /// also resets the external directory's own failure counter.
     pub(crate) async fn reset(&self, account: AccountId) {
         self.failures.lock().remove(&account);
         let present =

@@ -40,13 +40,15 @@ impl AuthState {
         {
             return None;
         }
-        // The name may have been reassigned to another account.
+        // The name is resolved again, because it may have been reassigned to another account since
+        // the login was cached.
         let name = self.qualify_name(name, origin);
         self.directory.login(&name).filter(|account| account.id == grant.account)?;
         let account = self
             .validate_session(grant, (&*self.admission.rules(), origin.service, origin.address))
             .ok()?;
-        // The password may have expired, or a second factor may have been enabled.
+        // Admission is checked again, because the password may have expired or a second factor may
+        // have been enabled since the login was cached.
         self.admission.admit(account, Mechanism::Basic, origin).ok()
     }
 

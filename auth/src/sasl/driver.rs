@@ -66,10 +66,10 @@ impl SaslDriver {
 /// The choices that a text protocol makes in its SASL profile (RFC 4422 §4).
 #[derive(Clone, Copy, Debug)]
 pub struct SaslProfile {
-    /// `=` denotes an empty initial response.
+    /// Whether `=` denotes an empty initial response.
     pub equals_sign_is_empty: bool,
-    /// The success reply can carry additional data. Otherwise the data is sent as a final
-    /// challenge, which requires an empty response.
+    /// Whether the success reply can carry additional data. If it cannot, the data is sent as a
+    /// final challenge, which requires an empty response.
     pub has_success_data: bool,
     /// The size in bytes above which a decoded response aborts the exchange.
     pub max_response: usize,
@@ -94,7 +94,8 @@ pub enum Base64Step {
     Aborted(&'static str),
 }
 
-/// Converts the result of a password login, so that a protocol replies to both kinds in one place.
+/// Converts the result of a password login, so that a protocol can use the same code to reply to
+/// password logins and SASL exchanges.
 impl From<Result<Identity, AuthError>> for Base64Step {
     fn from(result: Result<Identity, AuthError>) -> Self {
         result.map_or_else(Self::Failed, |identity| Self::Done { identity, data: None })

@@ -25,7 +25,7 @@ use crate::{
 /// The maximum number of messages in one exchange. SPNEGO needs three.
 const MAX_MESSAGES: u8 = 10;
 
-/// arcfour-hmac (RFC 4757).
+/// The Kerberos encryption type arcfour-hmac (RFC 4757).
 const RC4: i64 = 23;
 
 /// A Kerberos exchange.
@@ -160,7 +160,8 @@ impl KerberosExchange {
                 return Err(AuthError::NotAvailable("NTLM".to_owned()));
             }
             GssToken::Unknown => return Err(malformed("this is not a Kerberos token")),
-            // The library would reply with an empty token and wait.
+            // The token is rejected here because the library would not fail: it would reply with an
+            // empty token and wait for another.
             GssToken::Kerberos(None) => return Err(malformed("this is not an AP-REQ")),
             GssToken::Spnego { .. } | GssToken::SpnegoResponse(_)
                 if self.mechanism == Mechanism::Gssapi =>
@@ -191,8 +192,8 @@ impl KerberosExchange {
         }
         let authenticator = EncryptedAuthenticator::parse(ap_req)
             .ok_or_else(|| malformed("the AP-REQ is cut off"))?;
-        // A ticket with a weak key is left to the library, whose error explains it. A weak session
-        // key is rejected here.
+        // A weak session key is rejected here. If the ticket itself is encrypted with a weak key,
+        // the library rejects it instead, with an error that explains the cause.
         let is_allowed =
             |etype| !is_weak(etype) || etype == RC4 && self.inner.directory.flag(key::KERBEROS_RC4);
         if is_allowed(header.etype) && !is_allowed(authenticator.etype) {

@@ -1,7 +1,8 @@
 //! Verifies an NTLM response and determines its account.
 //!
 //! A mapped user's identity is the one that the domain controller reports, not the one that the
-//! client claims. A local user is found by name, and never under the name of a foreign domain.
+//! client claims. A local user is looked up by name, and never matches if the client names a
+//! foreign domain.
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -158,8 +159,9 @@ fn check_lockout(inner: &AuthState, account: &Account) -> Result<(), AuthError> 
     Ok(())
 }
 
-/// Returns the account of the user whom the domain controller has authenticated. It differs from the claimed account if the login
-/// name has been reassigned since the last sync. Names are compared only while one of the two SIDs is unknown.
+/// Returns the account of the user whom the domain controller has authenticated. It differs from
+/// the claimed account if the login name has been reassigned since the last sync. The account is
+/// matched by SID, and by name only if the controller's response or the claimed account has no SID.
 fn authenticated_account(
     directory: &dyn DirectoryAccess,
     claimed: Arc<Account>,
@@ -217,7 +219,8 @@ fn claimed(inner: &AuthState, response: &UnverifiedResponse) -> Option<Arc<Accou
     } else if domain.contains('.') {
         directory.login(&format!("{user}@{domain}"))
     } else {
-        // A client that has no domain sends the server's name from the challenge.
+        // A client that has no domain sends the server's name from the challenge in the domain
+        // field, so that name selects a local user.
         let alone = TargetNames::standalone(&inner.options.host).nb_computer;
         let member = inner.domain.names();
         let ours = member.as_ref().map_or(&alone, |names| &names.nb_computer);

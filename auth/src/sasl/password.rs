@@ -71,7 +71,8 @@ pub(crate) async fn check_with_code(
                 if let (AuthError::WrongPassword, Some(account)) = (&reason, account) {
                     spawn_smartcard_check(&inner, account, attempt.name.clone());
                 }
-                // A missing code is not delayed, because the web UI is told about it anyway. With
+                // A failure is delayed so that its timing does not reveal its cause. A missing
+                // second factor code is exempt, because the web UI is told that cause anyway. With
                 // external directories the delay is tripled, because a known user can take several
                 // directory queries.
                 if reason != AuthError::SecondFactorWanted {
@@ -211,7 +212,8 @@ async fn verify_password(
         return Err(fail_after_dummy_hash(inner, password, reason).await);
     }
     match inner.find_app_password(account.id, password.as_sent(), origin.service) {
-        // The web UI rejects app passwords, because a session there could create more of them.
+        // The web UI rejects app passwords, because a web session could be used to create more app
+        // passwords.
         AppPasswordMatch::Valid(_) if admission::prompts_for_totp(*mechanism, origin.service) => {
             let reason =
                 AuthError::NotAllowedHere("an application password is not for pages".into());
@@ -305,7 +307,8 @@ pub(crate) async fn handle_rejection(
     }
     match error.into_auth_error() {
         AuthError::WrongPassword => {
-            // Every branch computes one Argon2id hash, so the timing is the same.
+            // If the rejected password matches the cached verifier, the verifier is outdated and is
+            // removed. Every branch computes one Argon2id hash, so the timing is the same.
             match inner.verifier_cache.verify(account, password).await {
                 Some(true) => inner.verifier_cache.invalidate(account.id).await,
                 Some(false) => {}

@@ -126,8 +126,9 @@ impl ScramExchange {
         Ok(challenge.into_bytes())
     }
 
-    /// Returns the expected value of `c=` (§6). If -PLUS is advertised and the client believes that
-    /// the server lacks channel binding, the mechanism list has been tampered with.
+    /// Returns the expected value of the channel binding attribute `c=` (RFC 5802 §6). Fails if
+    /// SCRAM-SHA-256-PLUS is advertised but the client believes that the server lacks channel
+    /// binding, because the mechanism list must then have been tampered with.
     fn expected_binding(&self, message: &ClientFirst<'_>) -> Result<Vec<u8>, AuthError> {
         let plus = self.mechanism == Mechanism::ScramSha256Plus;
         let data = match message.flag {
@@ -149,8 +150,9 @@ impl ScramExchange {
         Ok([message.gs2_header.as_bytes(), data].concat())
     }
 
-    /// Returns keys that match no password. They are the same for all names of an account, and for
-    /// an unknown name with or without its domain.
+    /// Returns keys that match no password, for a name without stored keys. They are the same for
+    /// all names of an account, and for an unknown name with or without its domain, so that the
+    /// salt does not reveal whether the account exists.
     fn dummy_keys(&self, name: &str, account: Option<&Account>) -> ScramKeys {
         let subject = match account {
             Some(account) => account.id.0.to_string(),
@@ -201,7 +203,8 @@ impl ScramExchange {
         if pending.is_dummy {
             return Err(AuthError::NotKept("keys for SCRAM".to_owned()));
         }
-        // The password may have been changed since the first message.
+        // The password may have been changed since the first message, so the current state is
+        // checked.
         let current =
             ScramKeys::load(&self.inner, &account).is_some_and(|k| k.stored == pending.keys.stored);
         if !accepted || !current {

@@ -144,7 +144,8 @@ impl NtlmNegotiation {
         let first = std::mem::replace(&mut self.first, false);
         let state = if self.mic_needed { NegState::RequestMic } else { NegState::Incomplete };
         let (token, mic) = if let Some(init) = NegTokenInit::parse(input).filter(|_| first) {
-            // An optimistic token for another mechanism is discarded.
+            // If the client sent its first token for a mechanism other than NTLM (the "optimistic"
+            // token), that token is discarded.
             (init.token.filter(|_| !self.mic_needed), None)
         } else {
             let parsed = NegTokenResp::parse(input).ok_or_else(|| {

@@ -1,9 +1,9 @@
 //! A cache of recently verified names and passwords. HTTP clients send them with every request, and
 //! each verification costs an Argon2id hash or a query to an external directory.
 //!
-//! An entry holds the same grant as a web session and is revalidated on every use. A disabled
-//! account, a changed password, a lockout or an access rule therefore takes effect immediately. The
-//! password itself is not stored.
+//! Like a web session, an entry records the account's state at login and is revalidated on every
+//! use. A disabled account, a changed password, a lockout or an access rule therefore takes effect
+//! immediately. The password itself is not stored.
 
 use std::{collections::HashMap, time::Duration};
 

@@ -25,7 +25,8 @@ const BATCH_DELAY: Duration = Duration::from_secs(2);
 /// A user's last login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastLogin {
-    /// The time of the login. The actual last login may be up to an hour later.
+    /// The time of the login. Logins are recorded at most once an hour, so the actual last login
+    /// may be up to an hour later.
     pub at: Timestamp,
     /// The service, or `None` if a newer release recorded an unknown one.
     pub service: Option<Service>,

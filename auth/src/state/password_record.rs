@@ -21,8 +21,8 @@ const DAY: u64 = 24 * 3_600;
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PasswordRecord {
-    /// The hash of the verifier that this record describes. If the account's verifier differs, only
-    /// `former` is valid.
+    /// The hash of the password verifier that this record describes. If the account has a different
+    /// verifier, the record is outdated and only its history (`former`) is used.
     verifier: String,
     /// The time at which the password was set, in milliseconds since the Unix epoch.
     set: u64,
@@ -103,7 +103,8 @@ impl AuthContext {
         must_change: bool,
     ) -> Option<Change> {
         let mut former = self.password_history(before);
-        // The new password occupies one position in the history.
+        // The new password counts towards the history limit, so one fewer previous password is
+        // kept.
         let history = PasswordPolicy::from_settings(&*self.directory).history;
         former.truncate(usize::try_from(history.saturating_sub(1)).unwrap_or(usize::MAX));
         let former: Vec<String> = former.into_iter().map(|verifier| verifier.0).collect();
@@ -134,8 +135,8 @@ impl AuthContext {
     }
 }
 
-/// Returns the change that creates a missing record if password expiry is enabled. The password
-/// then ages from now.
+/// Returns the change that creates a missing record if password expiry is enabled. The password's
+/// age is then counted from the time of this call.
 pub(crate) fn backfill(ctx: &AuthContext, account: &Account, _: &Password) -> Option<Change> {
     let known = ctx.password_state(account).set_at.is_some();
     let expiry_enabled = PasswordPolicy::from_settings(&*ctx.directory).max_age_days > 0;

@@ -5,7 +5,8 @@
 //! written even if the client uses channel binding, because tls-server-end-point identifies only
 //! the server certificate, which nodes may share.
 //!
-//! A single node does not write entries. It replicates its recent ones when another node joins.
+//! A node that is the only member of its cluster does not write entries. It replicates its recent
+//! ones when another node joins.
 //!
 //! A node that knows it has no quorum still accepts tickets, relying on the library's cache and
 //! logging a warning, because an isolated site must keep working. It replicates the entries when

@@ -27,8 +27,8 @@ const SPACE: &str = "session";
 /// The ephemeral space that records each session's last use. It is separate from the session, so
 /// that a late update cannot revive an ended session.
 const LAST_USE_SPACE: &str = "session-used";
-/// Activity is recorded at most this many times per idle timeout. A session is allowed one such
-/// interval beyond the timeout to compensate.
+/// Activity is recorded at most this many times per idle timeout. The recorded time can therefore
+/// lag by one such interval, so a session stays valid for that much longer than the timeout.
 const WRITES_PER_IDLE_TIMEOUT: u32 = 10;
 const TOKEN_LEN: usize = 32;
 /// How long a login waits for the directory write.
@@ -36,7 +36,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum number of pending revocations that one flush replicates.
 const MAX_REVOCATIONS_PER_FLUSH: usize = 64;
 
-/// The stored form of a session. Older releases store only the grant.
+/// The stored form of a session. Older releases store only the grant, which is the account's state
+/// at login.
 #[derive(Serialize, Deserialize)]
 struct StoredSession {
     #[serde(flatten)]
@@ -119,7 +120,8 @@ impl SessionStore {
         now: Timestamp,
     ) -> Option<(StoredSession, Option<Duration>)> {
         let session = self.find(token, now)?;
-        // The session is not ended, so it works again when the client returns to its network.
+        // A request from another network is rejected without ending the session, so the session
+        // works again when the client returns to the network of its login.
         if self.directory.flag(key::WEB_SAME_NETWORK)
             && !session.seat.is_some_and(|seat| seat.is_same_network(address))
         {
@@ -188,7 +190,9 @@ impl SessionStore {
         self.own.lock().remove(&key);
         let account = session.grant.account;
         if self.directory.ephemeral(SPACE, &key).is_none() {
-            // A write that timed out may be committed but not applied here, for example because this node's disk is full.
+            // The session is not in this node's copy of the directory, but its removal is written
+            // anyway. The write that created it may have timed out and still been committed,
+            // without being applied here, for example because this node's disk is full.
             let _ = self.put((SPACE, &key), None, now, account).await;
             return Ok(());
         }

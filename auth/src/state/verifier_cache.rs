@@ -25,8 +25,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of accounts in each of this node's in-memory maps.
 const MAX_ENTRIES: usize = 65_536;
 
-/// The verifier cache. It tracks which verifiers this node has stored recently by an HMAC tag. The
-/// HMAC key is generated at startup and never leaves memory, so the tags are useless afterwards.
+/// The verifier cache. To avoid storing a verifier at every login, it remembers an HMAC tag of each
+/// password that this node has stored recently. The HMAC key is generated at startup and never
+/// leaves memory, so the tags are useless once the process has exited.
 pub(crate) struct VerifierCache {
     ctx: Arc<AuthContext>,
     hasher: Arc<Argon2Hasher>,

@@ -58,7 +58,8 @@ impl WriteBatcher {
         loop {
             let batch: Vec<_> = {
                 let mut pending = self.pending.lock();
-                // If the caller has stopped waiting, its login has already been rejected.
+                // A change whose caller has stopped waiting is dropped, because its login has
+                // already been rejected.
                 pending.changes.retain(|(_, sender)| !sender.is_closed());
                 let count = pending.changes.len().min(MAX_BATCH_SIZE);
                 pending.flushing = count > 0;

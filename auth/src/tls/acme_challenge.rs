@@ -19,8 +19,9 @@ impl AcmeChallenges {
     /// Builds the map from host names, each with a DER certificate and its PKCS #8 key.
     pub(super) fn new(challenges: Vec<(String, Vec<u8>, Vec<u8>)>) -> Result<Self, TlsError> {
         let loaded = challenges.into_iter().map(|(name, certificate, key)| {
-            // The key cannot be checked against the certificate, because the certificate has a
-            // critical extension that is meant for the CA.
+            // The key is loaded without checking that it matches the certificate. That check would
+            // reject the certificate for its critical ACME extension, which only the CA
+            // understands.
             let key =
                 rustls::crypto::ring::sign::any_supported_type(&PrivateKeyDer::Pkcs8(key.into()));
             let key = key.map_err(|error| TlsError::Unusable(error.to_string()))?;

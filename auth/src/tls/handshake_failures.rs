@@ -20,8 +20,8 @@ const FAILURE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How long an incompatible mail server is not offered TLS. Senders retry for days, so the mail
 /// still arrives in time.
 const INCOMPATIBLE_TTL: Duration = Duration::from_secs(4 * 3600);
-/// The maximum number of incompatible peers. It exceeds the number of scanner addresses expected
-/// within [`INCOMPATIBLE_TTL`].
+/// The maximum number of incompatible peers that are remembered. It exceeds the number of addresses
+/// from which Internet scanners are expected to connect within [`INCOMPATIBLE_TTL`].
 const MAX_INCOMPATIBLE_PEERS: usize = 20_000;
 
 /// The cause of a failed handshake.

@@ -73,7 +73,8 @@ enum CredentialKind {
 /// The last use of an app password.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastUse {
-    /// The time of the use. The actual last use may be up to an hour later.
+    /// The time of the use. Uses are recorded at most once an hour, so the actual last use may be
+    /// up to an hour later.
     pub at: Timestamp,
     /// The client address.
     pub address: IpAddr,
@@ -164,7 +165,7 @@ impl AuthContext {
         let documents = self.directory.documents(DocumentSpace::Credential, account.0.as_bytes());
         let read = |(key, text): (Vec<u8>, std::sync::Arc<str>)| {
             let id = credential_id(&key).filter(|id| id.0.as_u128() > fixed::MAX_FIXED)?;
-            // Certificates also have random ids.
+            // Registered certificates are also stored under random ids, so they must be skipped.
             if super::certificates::is_certificate(&text) {
                 return None;
             }

@@ -5,11 +5,11 @@ use crate::der::{
     ENUMERATED, OBJECT_IDENTIFIER, OCTET_STRING, Reader, SEQUENCE, application, context, element,
 };
 
-/// 1.3.6.1.5.5.2.
+/// The SPNEGO OID, 1.3.6.1.5.5.2.
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
-/// 1.3.6.1.4.1.311.2.2.10.
+/// The NTLM OID, 1.3.6.1.4.1.311.2.2.10.
 const NTLMSSP: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
-/// 1.2.840.113554.1.2.2, and the variant that old Windows versions send.
+/// The Kerberos OID, 1.2.840.113554.1.2.2, and the variant that old Windows versions send.
 const KERBEROS: [&[u8]; 2] =
     [b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02", b"\x2a\x86\x48\x82\xf7\x12\x01\x02\x02"];
 /// The maximum number of offered mechanisms.

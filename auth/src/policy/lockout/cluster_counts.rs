@@ -1,9 +1,9 @@
 //! Cluster-wide failure counts, so that guesses spread over several nodes add up.
 //!
-//! A node publishes failures in increments of a fifth of the limit, and at a limited rate across
-//! all subjects, so a flood of failures does not cause a flood of writes. Each increment occupies
-//! its own slot for the length of the window. Failures that cannot be published count on the node
-//! that saw them.
+//! A node publishes failures in *increments*, which are batches of a fifth of the lockout limit.
+//! Writes are rate-limited across all accounts and addresses, so a flood of failures does not cause
+//! a flood of writes. Each increment occupies its own *slot*, a directory entry that expires with
+//! the lockout window. Failures that cannot be published count on the node that saw them.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -28,15 +28,15 @@ const SLOTS: u8 = 8;
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of queued increments. Further failures count on this node only.
 const MAX_QUEUED: usize = 1_024;
-/// The maximum number of cancelled increments that are remembered while the directory still holds
-/// them.
+/// The maximum number of cancelled increments that this node remembers, so that it can ignore them
+/// until they are removed from the directory.
 const MAX_CANCELLED: usize = 65_536;
 /// The maximum number of subjects with unwritten increments. Beyond it, the caller keeps counting
 /// failures itself.
 const MAX_UNWRITTEN: usize = 1_024;
 
-/// A published batch of failures. The random tag prevents it from being counted twice while it is
-/// in flight.
+/// A published batch of failures. While it is being written, it can be both in this node's memory
+/// and in the directory, and the random tag prevents it from being counted twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Increment {
     tag: u64,
@@ -202,7 +202,8 @@ async fn publish_loop(
         if !state.lock().is_in_flight(subject, increment) {
             continue;
         }
-        // Once the write completes, the increment is visible in the local index.
+        // Once the write completes, the increment is visible in this node's copy of the directory,
+        // so it can leave the in-flight set.
         let key = write(&*directory, subject, increment, until).await;
         let counts = {
             let mut state = state.lock();

@@ -1,4 +1,5 @@
-//! Checks whether the grant of an open session is still valid.
+//! Checks whether an open session may continue, by comparing the state recorded at login (its
+//! grant) with the current state of the account.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -96,7 +97,8 @@ impl AuthContext {
         if grant.password != verifier_hash(&account) {
             return Err(SessionEndReason::PasswordChanged);
         }
-        // An unreadable epoch may have revoked this session.
+        // An unreadable session epoch ends the session, because the epoch may have been incremented
+        // to revoke it.
         let epoch = self.try_credential::<SessionEpoch>(grant.account, fixed::SESSIONS);
         if epoch.map(|epoch| epoch.unwrap_or_default().epoch) != Ok(grant.epoch) {
             return Err(SessionEndReason::SignedOut);

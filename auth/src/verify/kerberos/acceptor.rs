@@ -1,4 +1,5 @@
-//! The Kerberos acceptor: its credential and its security contexts.
+//! The Kerberos acceptor, which is the GSS-API term for the server side: its credential and its
+//! security contexts.
 
 use std::{ffi::CString, path::Path, sync::Arc};
 

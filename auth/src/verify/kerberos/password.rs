@@ -40,7 +40,8 @@ pub(crate) fn verify_password(
         Ok(AcceptStep::Continue(_)) => {
             Err(VerifyError::Rejected(AuthError::Kerberos("the proof did not end".to_owned())))
         }
-        // This failure is not caused by the user, and the KDC may be spoofed.
+        // The KDC issued a ticket that the keytab cannot verify, so the KDC may be spoofed. The
+        // user did not cause this failure, so it is not reported as a wrong password.
         Err(error) => Err(VerifyError::Rejected(AuthError::DirectoryDown(format!(
             "the KDC's ticket does not fit our keytab: {}",
             error.text

@@ -45,14 +45,16 @@ pub(crate) fn is_local_service(
 
 /// Returns the account of a ticket's client.
 ///
-/// The SID decides for Active Directory accounts: a login name can be reassigned while a ticket is valid, and the KDC lets one
-/// user's UPN shadow another user's `sAMAccountName`. The name decides only for accounts without a stored SID.
+/// Active Directory accounts are matched by SID, because a login name can be reassigned while a
+/// ticket is valid, and the KDC lets one user's UPN shadow another user's `sAMAccountName`. Only
+/// accounts without a stored SID are matched by name.
 pub(crate) fn account(
     directory: &dyn DirectoryAccess,
     client: &KerberosClient,
 ) -> Result<Arc<Account>, AuthError> {
     let named = account_by_name(directory, &client.principal);
-    // An administrator has assigned this principal to a local account explicitly.
+    // A local account has this principal only if an administrator assigned it explicitly, so the
+    // SID is not consulted.
     if named.as_ref().is_ok_and(|account| account.origin == AccountOrigin::Local) {
         return named;
     }
@@ -74,7 +76,8 @@ pub(crate) fn account(
         (Some(_), Some(sid)) => {
             Err(AuthError::SidMismatch(escaped(&client.principal), sid.to_string()))
         }
-        // A client can ask a domain controller to omit the PAC, which must not bypass the comparison.
+        // A client can ask a domain controller to omit the PAC. Such a ticket is rejected, because
+        // it would bypass the SID comparison.
         (Some(_), None) if is_in_domain(directory, &named, realm) => {
             Err(AuthError::NoPac(escaped(&client.principal)))
         }

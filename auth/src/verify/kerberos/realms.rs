@@ -42,7 +42,8 @@ pub fn set_krb5_config_path(folder: &Path) -> bool {
 /// colon, which the list cannot represent.
 fn prepend_config(file: &Path, before: Option<&OsStr>) -> Option<OsString> {
     let system = before.filter(|list| !list.is_empty()).unwrap_or(OsStr::new(SYSTEM_CONFIG));
-    // A re-executed process already has the file in its list.
+    // A process that has re-executed itself inherits a list that already contains the file, so the
+    // duplicate is removed.
     let others = std::env::split_paths(system).filter(|one| one != file);
     std::env::join_paths(std::iter::once(file.to_owned()).chain(others)).ok()
 }
@@ -79,7 +80,8 @@ impl RealmConfig {
     /// briefly.
     pub(crate) fn update(&self, directory: &dyn DirectoryAccess) {
         let of = |spec: &Arc<SourceSpec>| {
-            // Unreadable options may name another realm, so the source is skipped.
+            // A source whose options are unreadable is skipped, because the options may override
+            // the name of its realm.
             let options = directory.get::<SourceOptions>(spec.id).ok()?;
             let realm = options.unwrap_or_default().realm_for(&spec.directory_domain);
             let hosts = join::configured_hosts(spec);

@@ -4,13 +4,13 @@
 use crate::der::{BIT_STRING, GENERAL_STRING, OBJECT_IDENTIFIER, OCTET_STRING, Reader, SEQUENCE};
 use crate::der::{application, context};
 
-/// 1.2.840.113554.1.2.2.
+/// The Kerberos OID, 1.2.840.113554.1.2.2.
 const KRB5: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
 /// 1.2.840.48018.1.2.2, the Kerberos OID as old Windows versions encode it.
 const MS_KRB5: &[u8] = b"\x2a\x86\x48\x82\xf7\x12\x01\x02\x02";
-/// 1.3.6.1.5.5.2.
+/// The SPNEGO OID, 1.3.6.1.5.5.2.
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
-/// 1.3.6.1.4.1.311.2.2.10.
+/// The NTLM OID, 1.3.6.1.4.1.311.2.2.10.
 const NTLMSSP: &[u8] = b"\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a";
 /// The signature of a raw NTLM message (MS-NLMP §2.2.1).
 const NTLM_SIGNATURE: &[u8] = b"NTLMSSP\0";

@@ -14,7 +14,7 @@ const MAX_COMPONENTS: u16 = 16;
 /// The header of format version 2, which is big-endian. Version 1 uses the byte order of the
 /// machine that wrote it.
 const VERSION_2: [u8; 2] = [5, 2];
-/// arcfour-hmac.
+/// The Kerberos encryption type arcfour-hmac.
 const RC4: u16 = 23;
 
 /// A keytab entry without its key.

@@ -1,5 +1,5 @@
-//! AV pairs, which carry names, the timestamp and flags in the CHALLENGE and the client's response
-//! (MS-NLMP §2.2.2.1).
+//! Attribute-value (AV) pairs, which carry names, the timestamp and flags in the CHALLENGE and the
+//! client's response (MS-NLMP §2.2.2.1).
 
 /// The maximum number of pairs that are parsed. The specification defines ten.
 const MAX_PAIRS: usize = 32;
@@ -13,7 +13,7 @@ const FLAGS: u16 = 6;
 const TIMESTAMP: u16 = 7;
 const CHANNEL_BINDINGS: u16 = 10;
 
-/// The MsvAvFlags bit which indicates that the client sends a MIC.
+/// The MsvAvFlags bit which indicates that the client sends a message integrity code (MIC).
 const FLAG_MIC: u32 = 2;
 
 /// The server's names in the target information.

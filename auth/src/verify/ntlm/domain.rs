@@ -35,8 +35,8 @@ use crate::{
 
 /// The part of a request's time limit that is reserved for the controller's response.
 const RESPONSE_RESERVE: Duration = Duration::from_millis(500);
-/// How long a node tries to reach a controller for a forwarded request. The requesting node can
-/// then try by itself.
+/// How long a node tries to reach a controller for a forwarded request. After this time, the node
+/// that forwarded the request can contact a controller itself.
 const FORWARDED_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The UserFlags bits for a guest logon and for use of the LM password (MS-NRPC §2.2.1.4.11).
@@ -151,7 +151,8 @@ impl NtlmDomain {
     }
 
     /// Forwards a request to the node that holds the secure channel. Returns `None` if this node
-    /// holds it or no controller was contacted.
+    /// holds the channel or the request reached no controller, in which case the caller contacts a
+    /// controller itself.
     async fn forward<T: DeserializeOwned>(
         &self,
         request: &NetlogonRequest,
@@ -230,8 +231,8 @@ fn check_validation(validation: ValidationInfo) -> Result<VerifiedLogon, AuthErr
     if user_flags & USED_LM != 0 {
         return refused("it answers that the LM password was used");
     }
-    // Domain controllers require the smart card only for interactive logons. A password that is not
-    // allowed there is rejected here too.
+    // Domain controllers enforce the smart card requirement only for interactive logons, not for
+    // this network logon, so it is enforced here.
     if account_control & SMARTCARD_REQUIRED != 0 {
         return Err(status::reason(STATUS_SMARTCARD_LOGON_REQUIRED));
     }

@@ -175,7 +175,8 @@ fn check_binding(pairs: &AvPairs<'_>, policy: &NtlmPolicy) -> Result<(), AuthErr
             let is_match: bool = expected.as_slice().ct_eq(found).into();
             is_match.then_some(()).ok_or(AuthError::ChannelBinding)
         }
-        // The client is bound to a TLS connection that does not terminate at this server.
+        // The client sent a channel binding although this connection has none, so its TLS
+        // connection does not terminate at this server.
         (Some(_), None) => Err(AuthError::ChannelBinding),
         (None, _) if policy.require_binding => Err(AuthError::Ntlm(NtlmError::NoChannelBinding)),
         (None, _) => Ok(()),

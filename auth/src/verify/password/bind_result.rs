@@ -32,8 +32,8 @@ pub(super) fn check_bind_result(result: &LdapResult) -> Result<(), AuthError> {
     Err(match result.rc {
         code::SUCCESS => return Ok(()),
         code::INVALID_CREDENTIALS => {
-            // The message takes precedence, because FreeIPA's control reports "expired" before the
-            // password has been checked.
+            // The diagnostic message takes precedence over the password policy control, because
+            // FreeIPA's control reports "expired" before the password has been checked.
             let from_control = || ppolicy::parse_response(&result.ctrls);
             from_ad_code(text)
                 .or_else(|| from_message(text))
@@ -94,7 +94,8 @@ const KNOWN_MESSAGES: &[MessageMapping] = &[
     ("locked", || AuthError::LockedOut("in the directory".to_owned())),
     ("password expired", || AuthError::PasswordExpired),
     ("password has expired", || AuthError::PasswordExpired),
-    // FreeIPA reports this before it has checked the password.
+    // FreeIPA reports this before it has checked the password. It is not mapped to
+    // `PasswordExpired`, because that error implies that the password was correct.
     ("password is expired", || {
         AuthError::Disabled("in the directory: its password has expired".to_owned())
     }),

@@ -280,8 +280,8 @@ fn describe_policy(length: i64, history: i64, age: i64, properties: i64) -> Opti
     (!requirements.is_empty()).then(|| format!("the directory wants {}", requirements.join(", ")))
 }
 
-/// Converts a connection error. The controller may have received the passwords, so no other
-/// controller is tried.
+/// Converts a connection error. The controller may have received the old and new passwords, so no
+/// other controller is tried.
 fn connection_error(error: ldap3::LdapError) -> VerifyError {
     VerifyError::Unreachable(error.to_string())
 }

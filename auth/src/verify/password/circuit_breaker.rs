@@ -8,7 +8,8 @@ use posthouse_cluster::Backoff;
 
 /// The delays before the probes.
 const PROBE_BACKOFF: Backoff = Backoff::from_secs(1, 8);
-/// The number of failed probes after which the breaker closes anyway, which takes about an hour.
+/// The number of failed probes after which the breaker closes anyway, so that logins try the
+/// controller again. Reaching it takes about an hour.
 const MAX_PROBES: u32 = 450;
 /// The maximum number of open breakers.
 const MAX_OPEN: usize = 256;
@@ -22,7 +23,8 @@ impl CircuitBreakers {
         self.0.lock().contains(controller)
     }
 
-    /// Opens the breaker for a controller until `probe` succeeds.
+    /// Opens the breaker for a controller, so that logins skip the controller until `probe`
+    /// succeeds.
     pub(super) fn open<F, Fut>(&self, controller: &str, probe: F)
     where
         F: Fn() -> Fut + Send + 'static,

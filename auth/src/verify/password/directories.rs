@@ -19,7 +19,7 @@ pub(crate) struct ExternalDirectories {
     /// The pool for calls that wait for a KDC. It is separate so that an unresponsive KDC does not
     /// delay other logins.
     pub(super) kdc_pool: Arc<BlockingPool>,
-    /// Allows one lookup at a time of why a directory rejected a password.
+    /// Allows only one lookup at a time to find out why a directory rejected a password.
     pub(super) diagnosis_permit: Semaphore,
 }
 

@@ -1,5 +1,6 @@
 //! A mapped user's entry in the external directory: its bind name, and the check that a bind
-//! authenticated this entry. A name can be reassigned after the last sync, but a key never is.
+//! authenticated this entry. A name can be reassigned after the last sync, so the check compares
+//! the entry's *key*, a permanent identifier such as its GUID.
 
 use ldap3::{Ldap, Scope, SearchEntry};
 use posthouse_directory::{Account, AccountOrigin, SourceKind, SourceSpec};
@@ -109,8 +110,9 @@ impl UserEntry {
         if keys.contains(&self.key) { EntryMatch::Same } else { EntryMatch::Inconclusive(keys) }
     }
 
-    /// Returns whether one of these keys has the same format as the account's key, and may
-    /// therefore come from the same attribute.
+    /// Returns whether `keys`, which do not include the account's key, show that an entry belongs
+    /// to another user. That is assumed if one of them has the same format as the account's key,
+    /// and may therefore come from the same attribute.
     pub(super) fn is_contradicted_by(&self, keys: &[Vec<u8>]) -> bool {
         keys.iter().any(|key| is_uuid(key) == is_uuid(&self.key))
     }

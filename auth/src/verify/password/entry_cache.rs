@@ -11,7 +11,8 @@ use super::entry::UserEntry;
 /// The maximum number of cached entries.
 const MAX_CACHED_ENTRIES: usize = 65_536;
 
-/// The bind name of a confirmed entry, the keys visible to the user, and the expiry time.
+/// An entry that a lookup has confirmed to be the account's: its bind name, the keys visible to the
+/// user, and the time at which the confirmation expires.
 type ConfirmedEntry = (String, Vec<Vec<u8>>, Timestamp);
 
 /// An in-memory cache of lookup results, which is rebuilt after a restart.
@@ -20,8 +21,9 @@ pub(crate) struct EntryCache {
     pub(super) confirmed: Mutex<HashMap<AccountId, ConfirmedEntry>>,
     /// For each moved entry, its bind name at the last sync and its current name.
     pub(super) moved: Mutex<HashMap<AccountId, (String, String)>>,
-    /// The encrypted bind passwords that were rejected, and until when they are not retried. This
-    /// prevents unauthenticated clients from getting the bind account locked.
+    /// For each source, the encrypted password of its bind account if the directory rejected it,
+    /// and the time until which it is not retried. This prevents unauthenticated clients from
+    /// getting the bind account locked.
     pub(super) refused: Mutex<HashMap<SourceId, (Vec<u8>, Timestamp)>>,
 }
 

@@ -118,7 +118,8 @@ impl LdapBinder {
                     tracing::warn!(target: "warning", controller, error, "controller is busy");
                     self.open_breaker(&controller, source.tls, &tls);
                 }
-                // The controller may have received the password.
+                // The controller may have received the password and counted a failure, so no other
+                // controller is tried.
                 Err(_) => {
                     self.open_breaker(&controller, source.tls, &tls);
                     return Err(VerifyError::NoResponse(format!("{controller} is too slow")));
@@ -227,8 +228,8 @@ impl LdapBinder {
         });
     }
 
-    /// Returns the controllers as `host` or `host:port`. The nearest come first, led by the one
-    /// that responded last.
+    /// Returns the controllers as `host` or `host:port`. The one that responded most recently comes
+    /// first, followed by the others from nearest to farthest.
     pub(crate) async fn controllers(&self, source: &SourceSpec) -> Result<Vec<String>, String> {
         let cached = self.discovery_cache.lock().get(&source.id).cloned();
         let cached = cached.filter(|cached| cached.is_for(source));

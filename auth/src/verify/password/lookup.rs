@@ -1,8 +1,8 @@
-//! Lookups as the source's bind account that resolve what a user's bind leaves open: which entry
-//! was authenticated, and where an entry has moved.
+//! Lookups that answer two questions after a user's bind: which entry was authenticated, and where
+//! an entry has moved. They run as the source's bind account.
 //!
-//! Users may be able to read less of their own entry than that account can, and renaming a subtree
-//! does not modify the entries in it.
+//! The first is needed because users may be able to read less of their own entry than the bind
+//! account can. The second is needed because renaming a subtree does not modify the entries in it.
 
 use std::time::Duration;
 
@@ -40,7 +40,8 @@ pub(super) fn user_entry(
     let mut moved = directories.entry_cache.moved.lock();
     match moved.get(&account.id) {
         Some((before, current)) if *before == entry.name => Ok(entry.with_bind_name(current)),
-        // The directory has been synced since the move was cached.
+        // A sync has changed the entry's name since the move was cached, so the cached name is
+        // obsolete.
         Some(_) => {
             moved.remove(&account.id);
             Ok(entry)
@@ -78,8 +79,8 @@ pub(super) async fn confirm_identity(
         Ok(entry.read(&mut ldap).await)
     };
     let returned = timeout_at(deadline, lookup).await.unwrap_or_else(|_| Err(timeout_error()));
-    // Active Directory lets every user read their own entry, so an invisible entry belongs to
-    // another user.
+    // Active Directory lets every user read their own entry, so a user who could not read this
+    // entry there is presumed to be a different user.
     let contradicted =
         source.kind == SourceKind::ActiveDirectory || entry.is_contradicted_by(&visible);
     let is_same = match returned {
@@ -87,11 +88,12 @@ pub(super) async fn confirm_identity(
             EntryMatch::Same => true,
             EntryMatch::Different => false,
             // The bind account may see a different type of key from the one with which the account
-            // was imported.
+            // was imported, so a missing key alone does not prove a mismatch.
             EntryMatch::Inconclusive(keys) => !contradicted && !entry.is_contradicted_by(&keys),
         },
         Err(error) if contradicted => return Err(error),
-        // Nothing was found, so only the keys visible to the user decide.
+        // The lookup failed or found nothing, so the result depends only on the keys that the user
+        // could see.
         Ok(None) | Err(_) => !contradicted,
     };
     if !is_same {
@@ -120,8 +122,8 @@ pub(super) async fn find_moved_entry(
         let returned = entry.read(&mut ldap).await;
         let is_unmoved = entry.compare(returned.as_ref()) == EntryMatch::Same;
         if source.kind == SourceKind::ActiveDirectory {
-            // If the name is the entry's but the directory does not know it, the domain has a
-            // different name there, so the DN is used.
+            // If the entry has not moved but the directory does not recognise its bind name, the
+            // directory uses a different name for the domain. The bind is then retried with the DN.
             let is_known = *refused != DirectoryAuthError::Gone.into();
             return returned.filter(|_| !(is_unmoved && is_known)).map(|returned| returned.dn);
         }

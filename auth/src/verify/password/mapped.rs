@@ -25,7 +25,8 @@ pub(crate) async fn verify(
 ) -> Result<(), VerifyError> {
     let source = account_source(&directories.ctx, account)
         .ok_or_else(|| VerifyError::misconfigured("the account's source was removed"))?;
-    // A generic LDAP directory need not have a Kerberos realm.
+    // A generic LDAP directory need not have a Kerberos realm, so its passwords are always verified
+    // by a bind.
     let has_realm = source.kind != SourceKind::Ldap;
     if has_realm && directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS) {
         return verify_by_kerberos(directories, account, password, deadline).await;
@@ -42,8 +43,8 @@ pub(crate) async fn verify(
     };
     let seen = (&entry, &refused);
     match lookup::find_moved_entry(directories, &source, account, seen, deadline).await {
-        // The entry was found by its key, so it is the right one, and the first attempt did not
-        // count against it.
+        // The entry was found by its permanent key, so its identity needs no confirmation. The
+        // first attempt used the old name and did not count towards this entry's lockout.
         Some(moved) => directories.binder.bind(&source, &moved, sent, deadline).await.map(|_| ()),
         None => Err(VerifyError::Rejected(refused)),
     }
@@ -77,7 +78,8 @@ async fn verify_by_kerberos(
         .to_owned();
     let password = password.clone();
     let job = move || match kerberos::verify_password(&name, password.as_sent(), acceptor) {
-        // Some KDCs report expiry without checking the password.
+        // Some KDCs report expiry without checking the password, so the password is verified
+        // separately before the expiry is reported.
         Err(expired @ VerifyError::Rejected(AuthError::PasswordExpired)) => {
             kerberos::kpasswd::verify_old_password(&name, password.as_sent())?;
             Err(expired)
