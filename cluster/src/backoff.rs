@@ -17,7 +17,7 @@ impl Backoff {
         Self::Exponential { initial: Duration::from_secs(initial), max: Duration::from_secs(max) }
     }
 
-    /// Returns the delay before a retry that `retries` others have preceded.
+    /// Returns the delay before the next retry, given the number of retries so far.
     pub fn delay(self, retries: u32) -> Duration {
         match self {
             Self::Exponential { initial, max } => {
@@ -29,7 +29,7 @@ impl Backoff {
         }
     }
 
-    /// Returns the delay that repeats in the end.
+    /// Returns the final delay, which is used for all retries once the delay has stopped growing.
     pub fn max_delay(self) -> Duration {
         self.delay(u32::MAX)
     }

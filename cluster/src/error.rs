@@ -17,8 +17,9 @@ pub enum OpenError {
     /// A file could not be read or written.
     #[error("storage failed: {0}")]
     Storage(String),
-    /// The state machine ends before the log begins, so the entries in between exist only in the
-    /// state of other members. See [`crate::Node::start_group_from`].
+    /// The state machine's last applied entry is older than the first entry of the log, so the
+    /// entries in between cannot be replayed. The state must be fetched from another member; see
+    /// [`crate::Node::start_group_from`].
     #[error("{0}")]
     StateBehindLog(String),
     /// The state machine failed to start.

@@ -1,8 +1,8 @@
 //! Named fail points at which a test can abort the process. A fail point costs one comparison in
 //! debug builds and nothing in release builds.
 
-/// The environment variable that names the fail point and, after `:`, the visit (counted from 1) at
-/// which it triggers: `staged:3`.
+/// The environment variable that selects a fail point. An optional count after `:` selects the
+/// visit at which it triggers: `staged:3` aborts at the third visit of `staged`.
 pub const ENV_VAR: &str = "POSTHOUSE_FAIL_POINT";
 
 /// Before a batch of log records is written.

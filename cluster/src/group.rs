@@ -132,7 +132,8 @@ pub(crate) struct GroupInner {
     /// The monotonic time of the last message from a leader, in milliseconds, or 0 if there was
     /// none.
     pub leader_heard_ms: AtomicU64,
-    /// The term in which this node began a leadership transfer. Its lease is invalid in that term.
+    /// The term in which this node began a leadership transfer. The node must not rely on its
+    /// leader lease for the rest of that term.
     pub transfer_term: AtomicU64,
     /// Whether a task is waiting to take over from a leader whose process has exited.
     pub failover_pending: AtomicBool,
@@ -254,8 +255,9 @@ impl Group {
             return Some(0);
         }
         let term = metrics.current_term;
-        // A leader's first entry carries its term and node id. Everything that earlier leaders
-        // acknowledged, even in the same term, precedes that entry.
+        // The lease is used only after this leader has applied an entry of its own, which carries
+        // its term and node id. Everything that earlier leaders acknowledged, even in the same
+        // term, precedes that entry.
         let applied_own_entry = {
             let applied = inner.applied.borrow();
             (applied.term, applied.leader) == (term, inner.node.0)
@@ -366,7 +368,8 @@ impl Group {
     pub(crate) fn map_fatal(&self, fatal: &Fatal<Types>) -> ProposeError {
         match (self.failure(), fatal) {
             (Some(reason), _) => ProposeError::Storage(reason),
-            // Raft is restarting with new timings.
+            // Raft has stopped but the group has not, which means that Raft is restarting with new
+            // timings. The caller can retry.
             (None, Fatal::Stopped) if !self.inner.proposal_permits.is_closed() => {
                 ProposeError::Unavailable
             }

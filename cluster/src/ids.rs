@@ -24,7 +24,8 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// The id of a group in the cluster. The domain group is 0, and stores are numbered from 1.
+/// The id of a Raft group in the cluster. Group 0 replicates the directory, and the groups of the
+/// mail stores are numbered from 1.
 #[derive(
     Clone,
     Copy,

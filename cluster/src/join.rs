@@ -42,7 +42,7 @@ pub struct JoinRequest {
     pub addresses: Vec<String>,
     /// The node's software version.
     pub version: String,
-    /// The highest level that the node supports.
+    /// The highest feature level that the node supports; see [`crate::LEVEL`].
     pub level: u32,
     /// The node's public key (SubjectPublicKeyInfo, DER), which [`request_join`] fills in.
     /// Possession of the private key has been verified before [`JoinHandler::admit`] is called.
@@ -65,7 +65,7 @@ pub struct Admission {
     pub vault_key: Zeroizing<Vec<u8>>,
     /// The nodes of the cluster.
     pub peers: Vec<Peer>,
-    /// The cluster's current level.
+    /// The cluster's current feature level.
     pub level: u32,
 }
 
@@ -103,7 +103,7 @@ pub enum JoinRefusal {
         "the cluster works at level {needs}, which this program does not know: install a newer one"
     )]
     Level {
-        /// The level that the node must support.
+        /// The feature level that the node must support.
         needs: u32,
     },
     /// The request is invalid. The string names the offending part.

@@ -1,11 +1,11 @@
 //! The production [`Network`]: mutually authenticated TLS 1.3 between nodes, with certificates from
 //! the cluster CA.
 //!
-//! A node sends requests over the connections that it opened, one per peer and class, and responds
-//! over those that the peer opened. A peer is authenticated by a certificate from a cluster CA that
-//! names its id, and by the public key pinned for that id. [`frame`] defines the wire format,
-//! [`connection`] performs the I/O, [`channel`] tracks which requests were sent, and [`dial`] and
-//! [`accept`] establish connections.
+//! A node sends requests over the connections that it opened, one per peer and traffic class, and
+//! responds over those that the peer opened. A peer is authenticated by a certificate from a
+//! cluster CA that names its id, and by the public key pinned for that id. [`frame`] defines the
+//! wire format, [`connection`] performs the I/O, [`channel`] tracks which requests were sent, and
+//! [`dial`] and [`accept`] establish connections.
 
 mod accept;
 mod channel;
@@ -68,7 +68,7 @@ pub struct LinkOptions {
     /// The trusted CA certificates (DER).
     pub ca_certificates: Vec<Vec<u8>>,
     pub listener: TcpListener,
-    /// The highest level that this release supports.
+    /// The highest feature level that this release supports; see [`crate::LEVEL`].
     pub level: u32,
     pub timing: LinkTiming,
 }
@@ -260,7 +260,8 @@ impl Links {
         *self.inner.address.read()
     }
 
-    /// Returns the highest level that a peer advertises, or `None` if it has not connected yet.
+    /// Returns the highest feature level that a peer advertises, or `None` if it has not connected
+    /// yet.
     pub fn level(&self, node: NodeId) -> Option<u32> {
         self.inner.peers.read().get(&node)?.level()
     }
@@ -291,7 +292,7 @@ impl Links {
 
 #[cfg(test)]
 impl Links {
-    /// Returns whether all peers are connected in all classes.
+    /// Returns whether all peers are connected in all traffic classes.
     fn all_up(&self) -> bool {
         self.inner.peers.read().values().all(|peer| peer.is_up())
     }

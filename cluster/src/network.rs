@@ -53,7 +53,7 @@ impl Service {
     pub const STORE: Self = Self(16);
     /// Change events of a store.
     pub const STORE_EVENTS: Self = Self(17);
-    /// Chunks of bodies.
+    /// Chunks of bodies, which are replicated outside the Raft log.
     pub const BODIES: Self = Self(18);
     /// Node status for administrators.
     pub const NODE: Self = Self(32);

@@ -13,7 +13,8 @@ use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude
 use super::{CLOCK_SKEW_ALLOWANCE, CaError, sha256};
 use crate::{NodeId, Timestamp};
 
-/// A certificate is renewed in the last third of its lifetime.
+/// A certificate is renewed when its remaining validity is at most its lifetime divided by this
+/// value.
 const RENEWAL_DIVISOR: i64 = 3;
 /// The maximum length of the cluster name in a certificate (RFC 5280 ub-common-name).
 const MAX_COMMON_NAME: usize = 64;
@@ -36,7 +37,8 @@ pub(super) fn authority(
     let mut params = base_params(now, validity)?;
     params.distinguished_name.push(DnType::OrganizationName, "Posthouse cluster");
     params.distinguished_name.push(DnType::CommonName, name);
-    // Two CAs of one cluster, as during a rotation, must have different subject names.
+    // A hash of the key is added to the subject name, because two CAs of one cluster, as during a
+    // rotation, must have different names.
     let serial = sha256(key.public_key_raw());
     params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 5]), hex(serial.get(..8)));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

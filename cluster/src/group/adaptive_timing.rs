@@ -1,5 +1,5 @@
-//! Adapts a group's timings to the round-trip time between its voters, and runs its other periodic
-//! maintenance.
+//! Adapts a group's timings (heartbeat interval and election timeouts) to the round-trip time
+//! between its voters, and runs its other periodic maintenance.
 //!
 //! Raft reads its timings only at start-up, so it is restarted when the timing class changes. A
 //! leader transfers leadership first.
@@ -47,8 +47,9 @@ async fn maintenance_loop(weak: Weak<GroupInner>) {
         let group = Group { inner };
         let next = group.better_timing();
         if let Some(timing) = next
-            // Two consecutive checks must agree. Otherwise a brief network outage would select long
-            // timeouts, and the next failover would take seconds.
+            // The timings change only if two consecutive checks select the same ones. Otherwise a
+            // brief network outage would select long timeouts, and the next failover would take
+            // seconds.
             && next == before
             && let Err(reason) = group.change_timing(timing).await
         {
@@ -84,8 +85,9 @@ impl Group {
         let old = inner.raft();
         if old.is_leader() {
             let voters = self.members().voters;
-            // If no voter responds in time, this node is not an effective leader, and the others
-            // hold an election.
+            // Leadership is transferred before the restart. If no voter responds in time, the
+            // restart proceeds anyway: this node is not an effective leader, and the others hold an
+            // election.
             if let Some(to) = self.most_caught_up(&voters)
                 && let Err(error) = self.transfer_leadership(to).await
             {

@@ -19,7 +19,8 @@ const CHECKPOINT_BYTES: u64 = 16 << 20;
 /// The age of the oldest entry at which a checkpoint is due, so that an idle group does not prevent
 /// old log segments from being reused.
 const CHECKPOINT_AGE: Duration = Duration::from_secs(30);
-/// The maximum number of checkpointed entries that a group with several members retains.
+/// The maximum number of already checkpointed entries that a group with several members keeps in
+/// its log, so that a lagging member can catch up without a snapshot.
 const MAX_RETAINED_ENTRIES: u64 = 50_000;
 /// How long a lagging member may keep the log from being purged.
 const MAX_PINNED_TIME: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
@@ -39,8 +40,9 @@ pub(crate) async fn run(group: &Arc<GroupInner>) -> Result<(), ProposeError> {
     let mut metrics = raft.metrics();
     let target = next_index(metrics.borrow_watched().last_applied.as_ref());
     let deadline = group.env.clock.monotonic() + CHECKPOINT_TIMEOUT;
-    // `requested_at` is the checkpoint that was current when a new one was requested. A build that
-    // was already running then does not count, and Raft ignored the request.
+    // `requested_at` is the position of the latest checkpoint when a new one was last requested.
+    // Raft ignores the request if it is already building one, so the request is repeated whenever a
+    // checkpoint completes short of `target`.
     let (mut requested_at, mut purge) = (None, None);
     loop {
         let now = metrics.borrow_watched().clone();
@@ -48,7 +50,8 @@ pub(crate) async fn run(group: &Arc<GroupInner>) -> Result<(), ProposeError> {
         let reached = next_index(now.snapshot.as_ref());
         if reached >= target {
             let upto = *purge.get_or_insert_with(|| purge_before(group).min(target));
-            // A leader's purge waits for lagging members, so this function does not wait for it.
+            // A leader's purge is delayed by lagging members, so this function waits for the purge
+            // to finish only if the group has no other member.
             if next_index(now.purged.as_ref()) >= upto || !is_sole_member(group) {
                 return purge_log(&raft, upto).await.map_err(fatal);
             }

@@ -3,7 +3,7 @@
 //! A quorum never reverts a committed entry, so openraft assumes that a member's committed entries
 //! equal the leader's. An administrator can break that assumption: a node that was forced to become
 //! the only member may have had fewer entries than another member ([`crate::Node::force_members`]).
-//! That member must be rebuilt, or it would differ permanently.
+//! The member with the extra entries must be rebuilt, or it would differ permanently.
 
 use openraft::{entry::RaftEntry, raft::AppendEntriesRequest};
 use parking_lot::Mutex;
@@ -55,7 +55,8 @@ impl Group {
         if *divergence.verified_vote.lock() == Some(vote) {
             return Ok(());
         }
-        // A stale leader may lack entries that were committed later. Raft rejects it for its term.
+        // The request of a stale leader is not compared, because that leader may lack entries that
+        // were committed later. Raft rejects the request for its old term.
         let known = raft.with_raft_state(move |state| {
             state.local_committed().copied().filter(|_| vote >= *state.vote_ref())
         });
@@ -87,8 +88,9 @@ impl Group {
         Ok(())
     }
 
-    /// On the leader, allows a rebuilt learner's log to move backwards. A voter's log must not,
-    /// because its vote vouches for the entries that it had.
+    /// On the leader, allows a learner that was rebuilt to report a shorter log than before. This
+    /// is never allowed for a voter, because the quorum relies on the entries that a voter has
+    /// acknowledged.
     pub(super) async fn allow_learner_reset(&self, node: NodeId) {
         if self.members().learners.contains(&node) {
             let _ = self.inner.raft().trigger().allow_next_revert(&node.0, true).await;

@@ -6,8 +6,9 @@
 //! process has exited. The followers then campaign as soon as the lease expires, one after another
 //! in node id order, which avoids split votes.
 //!
-//! A false hint is harmless: a member that hears from the leader in the meantime keeps following
-//! it, and pre-vote ensures that votes are requested only if a quorum would grant them.
+//! A false report that the leader has died is harmless: a member that hears from the leader in the
+//! meantime keeps following it, and pre-vote ensures that votes are requested only if a quorum
+//! would grant them.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -19,10 +20,11 @@ use crate::{
     network::{Network, PeerEvent},
 };
 
-/// This module counts time in milliseconds, whereas Raft uses a finer resolution.
+/// An extra wait after the lease expires. It is needed because this module rounds times to
+/// milliseconds, whereas Raft uses a finer resolution.
 const ROUNDING_MARGIN: Duration = Duration::from_millis(2);
-/// Messages that the leader had sent may arrive after the hint. A leader that is heard in this many
-/// consecutive checks is alive.
+/// The number of consecutive checks in which the leader must be heard before it is considered
+/// alive. One is not enough, because its last messages may arrive after the report of its death.
 const MAX_CHECKS: usize = 3;
 
 /// Starts a failover in the affected groups when the network reports that a peer has died.

@@ -80,7 +80,8 @@ fn encode_response(outcome: Result<(u64, Bytes), ProposeError>) -> Bytes {
             bytes.put_u8(STORAGE);
             bytes.put_slice(reason.as_bytes());
         }
-        // Earlier releases have no separate code for a full disk.
+        // A full disk is sent as a storage error, because earlier releases have no separate code
+        // for it.
         Err(ProposeError::DiskFull) => {
             bytes.put_u8(STORAGE);
             bytes.put_slice(super::DISK_FULL.as_bytes());
@@ -106,7 +107,8 @@ fn decode_response(bytes: &Bytes) -> Result<(u64, Bytes), ProposeError> {
             Err(ProposeError::Storage(String::from_utf8_lossy(reason).into_owned()))
         }
         (Some(&TOO_LARGE), Some(size)) => Err(ProposeError::TooLarge(size as usize)),
-        // The remote node's shutdown is not this node's: another member will become leader.
+        // This includes a remote node that is stopping. `Stopping` would refer to this node and end
+        // the retries, although another member will become leader.
         _ => Err(ProposeError::Unavailable),
     }
 }
@@ -149,8 +151,9 @@ pub(super) async fn accepts_leadership(group: &Group, node: NodeId) -> bool {
     };
     match request(TAKE_OVER).await {
         Ok(response) => decode_response(&response).is_ok(),
-        // Either the group does not run there, or the node's release predates `TAKE_OVER`. Every release responds to
-        // `READ_INDEX` if, and only if, it runs the group.
+        // Either the group does not run there, or the node's release predates `TAKE_OVER`.
+        // `READ_INDEX` distinguishes the two, because every release responds to it if, and only if,
+        // it runs the group.
         Err(LinkError::Refused(..)) => request(READ_INDEX).await.is_ok(),
         Err(LinkError::Unreachable(..) | LinkError::Lost(..)) => false,
     }
@@ -192,7 +195,8 @@ async fn call_leader(
         let error = match outcome {
             Ok(response) => return Ok(response),
             Err(error @ (ProposeError::TooLarge(_) | ProposeError::Stopping)) => return Err(error),
-            // A local disk failure is final. A remote one causes the election of another leader.
+            // A disk failure on this node is returned at once. After a disk failure on a remote
+            // leader the request is retried, because another leader will be elected.
             Err(error @ (ProposeError::Storage(_) | ProposeError::DiskFull))
                 if target.is_none() =>
             {

@@ -28,16 +28,17 @@ pub enum MembershipError {
     /// retry.
     #[error("the group has no majority at the moment")]
     Unavailable,
-    /// The node must be a learner (or voter) first.
+    /// The node is not a member of the group. It must be added as a learner first.
     #[error("{0} is no member of the group")]
     NotMember(NodeId),
-    /// Only voters can lead.
+    /// The node is not a voter, and only voters can lead.
     #[error("{0} is no voter of the group")]
     NotVoter(NodeId),
     /// The change would leave the group without a voter.
     #[error("a group needs at least one voter")]
     LastVoter,
-    /// The target did not become leader in time. Some node is or will be the leader.
+    /// The target did not become leader in time. Any voter, including this node, may now be the
+    /// leader or become it.
     #[error("{0} did not take over the leadership in time")]
     TransferFailed(NodeId),
     /// The disk of this node failed or is full.
@@ -90,7 +91,8 @@ impl Group {
         let me = self.inner.node;
         if members.voters.contains(&me) && !voters.contains(&me) {
             if members.voters.is_disjoint(&voters) {
-                // Only a voter can become leader, so the old and new voters both vote temporarily.
+                // Leadership can be transferred only to a voter, so the new voters are first added
+                // alongside the old ones.
                 let both = members.voters.union(&voters).map(|node| node.0).collect();
                 self.change_membership(ChangeMembers::ReplaceAllVoters(both)).await?;
             }
@@ -129,9 +131,9 @@ impl Group {
         }
     }
 
-    /// Completes a change of voters whose leader failed or timed out during joint consensus.
-    /// `previous` is the preceding result of [`Self::joint_change`]; a newer change may still be in
-    /// progress.
+    /// Completes a change of voters that was left in joint consensus because its leader failed or
+    /// timed out. `previous` is the result of [`Self::joint_change`] at the previous check. A
+    /// change that has appeared since then is left alone, because it may still be in progress.
     pub(crate) async fn finish_joint_change(&self, previous: Option<&(u64, BTreeSet<u64>)>) {
         let Some(change) = self.joint_change().filter(|change| Some(change) == previous) else {
             return;
@@ -209,7 +211,8 @@ impl Group {
             ChangeMembershipError::LearnerNotFound(missing) => {
                 MembershipError::NotMember(NodeId(missing.node_id))
             }
-            // The requests made here do not cause these errors. A retry reads the membership again.
+            // These errors are not expected for the changes that this module requests. They are
+            // reported as `InProgress`, so that the caller retries with the current membership.
             ChangeMembershipError::UnsupportedMembershipTransition(_)
             | ChangeMembershipError::NodeMetadataChanged(_) => MembershipError::InProgress,
         }

@@ -26,8 +26,8 @@ use crate::{
     },
 };
 
-/// How long a member may take to write entries. Retrying earlier would add load to a slow disk, and
-/// a broken connection is detected sooner anyway.
+/// The timeout for a member to write appended entries. A shorter one would cause retries that add
+/// load to a slow disk, and a broken connection is detected sooner anyway.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Creates the clients for one group's peers.
@@ -133,8 +133,8 @@ impl RaftNetworkV2<Types> for RaftClient {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        // The snapshot that is sent is at least as new as this one, because openraft resumes
-        // replication from this position.
+        // The snapshot that is actually sent must be at least as new as this one, because openraft
+        // resumes replication from this snapshot's position.
         snapshot: openraft::alias::SnapshotOf<Types, SnapshotData>,
         cancel: impl Future<Output = ReplicationClosed> + openraft::OptionalSend + 'static,
         _: RPCOption,

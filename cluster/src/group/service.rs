@@ -117,9 +117,9 @@ fn check_sender(from: NodeId, vote: &Vote) -> Result<(), String> {
     }
 }
 
-/// Checks that a candidate may request a vote. A node that is not a known voter needs a newer log
-/// than the local one, in which case it may know a newer membership. A removed node with an old
-/// disk must not raise the term.
+/// Checks that a candidate may request a vote. A node that is not a known voter is accepted only if
+/// its log is newer than the local one, because it may then know a newer membership. This keeps a
+/// removed node that restarts with its old data from raising the term.
 fn check_candidate(
     group: &Group,
     raft: &Raft,
@@ -132,7 +132,8 @@ fn check_candidate(
     if !known && last.is_some() && request.last_log_id <= last {
         return Err(format!("{from} is no voter of the group"));
     }
-    // The previous process may have granted a lease, which is not stored on disk.
+    // This node refuses to vote for one lease period after it starts, because it may have granted a
+    // lease before the restart and leases are not stored on disk.
     let (inner, now) = (&group.inner, group.inner.env.clock.monotonic());
     let (lease, started) = (inner.timing.read().lease(), *inner.started.read());
     if !request.leadership_transfer && now.saturating_sub(started) < lease {

@@ -13,7 +13,8 @@ pub(crate) const VERSION: u8 = 1;
 pub(crate) const MAX_REQUEST_SIZE: usize = 16 << 10;
 /// The maximum size of a response in bytes. A response lists all nodes.
 pub(crate) const MAX_RESPONSE_SIZE: usize = 4 << 20;
-/// The maximum length in bytes of a string in a request: that of a host name (RFC 1035 §2.3.4).
+/// The maximum length in bytes of a string in a request. It equals the maximum length of a host
+/// name (RFC 1035 §2.3.4).
 const MAX_TEXT_LEN: usize = 255;
 const MAX_ADDRESSES: usize = 16;
 /// The maximum length of a public key in bytes.

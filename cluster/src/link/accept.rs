@@ -38,7 +38,8 @@ struct InboundConnection {
     stream: TlsStream<TcpStream>,
 }
 
-/// Accepts connections until `stop` is set. The port is released before `_listening` is dropped.
+/// Accepts connections until `stop` is set. The port is released before `_listening` is dropped, so
+/// its receiver learns when the port is free.
 pub(super) async fn listen(
     inner: Arc<LinksInner>,
     _listening: oneshot::Sender<()>,
@@ -215,7 +216,8 @@ async fn serve_peer(
         invalid_since: None,
     };
     inner.registry.add(number, live);
-    // The trust settings may have changed during the handshake.
+    // The certificate is verified again now that the connection is registered, because the trust
+    // settings may have changed during the handshake.
     if let Err(rejection) = inner.trust.verify(&presented) {
         control.abort(&rejection.to_string());
     }

@@ -1,5 +1,5 @@
-//! The bounded request queue for one peer and class. It tracks whether each request may have
-//! reached the peer.
+//! The bounded request queue for one peer and traffic class. It tracks whether each request may
+//! have reached the peer.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -22,7 +22,7 @@ use crate::{
     network::{LinkError, MAX_MESSAGE_SIZE, Service, TrafficClass},
 };
 
-/// Returns the maximum number of outstanding requests of a class to one peer.
+/// Returns the maximum number of outstanding requests of a traffic class to one peer.
 pub(crate) fn max_pending_requests(class: TrafficClass) -> usize {
     match class {
         TrafficClass::Raft => 512,
@@ -50,7 +50,7 @@ struct ChannelState {
     queue: VecDeque<OutgoingMessage>,
     pending: HashMap<u64, PendingRequest>,
     next_id: u64,
-    /// The connection that consumes the queue, followed by its waker.
+    /// The id of the connection that sends the queued requests. `waker` wakes that connection.
     current: u64,
     waker: Option<Waker>,
 }

@@ -94,7 +94,8 @@ pub(crate) struct KeepaliveConfig {
     /// The interval between ticks.
     pub(crate) tick: Duration,
     /// The number of ticks without input after which the connection is closed. Ticks are counted
-    /// instead of time, so that a suspension of the machine counts only once.
+    /// instead of elapsed time, so that a suspension of this machine, however long, counts as a
+    /// single tick.
     pub(crate) max_idle_ticks: u32,
 }
 
@@ -149,7 +150,8 @@ where
         }
         let mut moved = 0;
         loop {
-            // A stream that fails on writing may still have the reason waiting to be read.
+            // The stream is read even if writing fails, and a read error takes precedence, because
+            // the peer may have sent its reason for closing.
             let written = self.write(cx);
             let read = self.read(cx);
             if let Poll::Ready(Err(end)) = read {

@@ -1,5 +1,5 @@
-//! Maintains the outbound connection to one peer in one class: establishes it, renews it and
-//! reconnects after a failure.
+//! Maintains the outbound connection to one peer in one traffic class: establishes it, renews it
+//! and reconnects after a failure.
 
 use std::{
     collections::VecDeque,
@@ -351,7 +351,8 @@ impl Dialer {
         let verifier = PeerCertVerifier::new(&inner.trust, Some(self.peer.node));
         let config = verifier::client_config(&inner.trust, Arc::clone(&verifier))
             .map_err(|error| DialError::new(error.to_string()))?;
-        // The name is not sent. Nodes are identified by id and key.
+        // rustls requires a server name, but this placeholder is never sent. Nodes are identified
+        // by id and key.
         let name =
             ServerName::try_from("node.invalid").map_err(|e| DialError::new(e.to_string()))?;
         let stream = TlsConnector::from(Arc::new(config)).connect(name, tcp).await;

@@ -159,7 +159,7 @@ impl FrameKind {
 pub(crate) struct Hello {
     /// The version of the frame format.
     pub(crate) version: u8,
-    /// The highest level that the sender supports.
+    /// The highest feature level that the sender supports.
     pub(crate) level: u32,
     /// The sender's node id.
     pub(crate) from: u64,

@@ -19,7 +19,7 @@ pub(super) enum HelloError {
     Closed(String),
 }
 
-/// Returns the number that represents a class in a hello.
+/// Returns the number that represents a traffic class in a hello frame.
 pub(super) fn encode_class(class: TrafficClass) -> u8 {
     match class {
         TrafficClass::Raft => 0,

@@ -1,4 +1,5 @@
-//! Limits the connections that are not authenticated yet. They can evict only each other.
+//! Limits the connections that are not authenticated yet. At the limit, a new connection evicts an
+//! older unauthenticated one, never an authenticated one.
 
 use std::{
     collections::{BTreeMap, HashMap},

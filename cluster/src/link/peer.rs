@@ -20,9 +20,9 @@ pub(super) struct PeerLinks {
     addresses: Mutex<Vec<String>>,
     channels: [Arc<Channel>; 3],
     pub(super) stats: Arc<Mutex<PeerStats>>,
-    /// The highest level that the peer advertises, or zero if it is unknown.
+    /// The highest feature level that the peer advertises, or zero if it is unknown.
     pub(super) level: AtomicU32,
-    /// Interrupts the reconnection backoff, per class.
+    /// Interrupts the reconnection backoff. There is one notifier for each traffic class.
     pub(super) redial: [Notify; 3],
     pub(super) stop_signal: watch::Sender<bool>,
 }

@@ -117,7 +117,9 @@ impl Reassembler {
                     && incomplete.bytes.len() + left <= total;
                 let mut incomplete = fits.then_some(incomplete).ok_or(FrameError::Inconsistent)?;
                 let filled = incomplete.bytes.len();
-                // A peer that has sent this much is expected to send the rest.
+                // Memory for the whole message is reserved only after the peer has sent
+                // `INITIAL_CAPACITY` bytes of it, so that a header alone cannot cause a large
+                // allocation.
                 incomplete.bytes.reserve(if filled >= INITIAL_CAPACITY {
                     total - filled
                 } else {

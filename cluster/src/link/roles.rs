@@ -76,8 +76,8 @@ impl ConnectionRole for ClientRole {
                     String::from_utf8_lossy(&message.payload).into_owned(),
                 ));
             }
-            // The frame is a keepalive or comes from a newer release. Replying to it could cause an
-            // endless exchange.
+            // The frame is a keepalive or comes from a newer release. It is ignored, because a
+            // reply could cause an endless exchange.
             _ => {}
         }
         Ok(None)

@@ -108,7 +108,8 @@ impl TrustStore {
             verify_node_certificate(certificate, &roots, self.env.clock.now())?;
         let state = self.state.read();
         match state.peers.get(&node) {
-            // Only the holder of a removed node's key may learn that the node was removed.
+            // The key is checked first, so that only the holder of a removed node's key learns that
+            // the node was removed.
             Some(peer) if peer.key != key => Err(PeerVerifyError::KeyMismatch(node)),
             Some(peer) if peer.removed => Err(PeerVerifyError::Removed(node)),
             Some(_) => Ok(node),

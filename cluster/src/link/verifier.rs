@@ -94,7 +94,8 @@ impl ServerCertVerifier for PeerCertVerifier {
 
 impl ClientCertVerifier for PeerCertVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // Unauthenticated clients must not learn the name of the cluster.
+        // No CA names are sent, because they would reveal the name of the cluster to
+        // unauthenticated clients.
         &[]
     }
 

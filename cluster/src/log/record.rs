@@ -15,8 +15,9 @@ use crate::GroupId;
 pub(super) const HEADER_LEN: usize = 40;
 /// Records start at multiples of this many bytes.
 pub(super) const ALIGN: usize = 8;
-/// The flag that says that all earlier records were on disk before this one was written. An invalid
-/// record before a record with this flag is corruption, not a torn tail.
+/// The flag that says that all earlier records were on disk before this one was written. If an
+/// invalid record precedes a record with this flag, the log is corrupt, because an interrupted
+/// write cannot explain it.
 const SYNCED_BEFORE: u8 = 1;
 
 /// The type of a record. The discriminants are part of the disk format.
@@ -33,8 +34,8 @@ pub(super) enum RecordKind {
     Purge = 4,
     /// The payload is the commit position, or empty if there is none.
     Committed = 5,
-    /// A group's state at the head of a segment, which makes older segments unnecessary for that
-    /// state. `index` is the index of the next entry.
+    /// A copy of a group's state, written at the start of a segment so that the state survives the
+    /// removal of older segments. `index` is the index of the next entry.
     State = 6,
     /// The end of a segment. Later records are in the next segment.
     Seal = 7,

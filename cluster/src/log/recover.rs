@@ -1,5 +1,5 @@
-//! Log recovery. It truncates a torn tail in the last segment, and fails on any corruption before
-//! the tail.
+//! Log recovery. It truncates a torn tail, which is an interrupted write at the end of the last
+//! segment, and fails on any corruption before that.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -62,8 +62,8 @@ impl DurableGroup {
             if *end < next {
                 break;
             }
-            // The run may have begun before `next`. Keeping its segment slightly too long is
-            // harmless.
+            // The segment may still hold entries before `next`, so its run is shortened instead of
+            // removed. Keeping a segment slightly too long is harmless.
             if next > self.state.first {
                 *end = next - 1;
                 let end = *end;
@@ -135,7 +135,8 @@ pub(super) fn recover(segments: &SegmentFiles, numbers: &[u64]) -> Result<Recove
         let tail = replay.replay_segment(&file, &segments.tags.for_segment(number), last)?;
         if let Some(tail) = tail {
             file.set_len(tail).map_err(storage)?;
-            // The replayed data may so far exist only in the page cache.
+            // The segment is synced because the replayed data may so far exist only in the page
+            // cache.
             file.sync_data().map_err(storage)?;
         }
     }

@@ -1,4 +1,5 @@
-//! Manages the files of a log: segments in use, spare files, and the recycling between them.
+//! Manages the files of a log: the segments in use, and the spare files. An obsolete segment
+//! becomes a spare, which is reused for a later segment.
 
 use std::{
     collections::BTreeMap,
@@ -23,7 +24,7 @@ const MAX_SPARES: usize = 2;
 /// A new segment is zero-filled this far ahead of its tail, so that not every sync waits for file
 /// system metadata.
 const ZERO_FILL_AHEAD: u64 = 1 << 20;
-/// On a full disk, the first segment has the normal size divided by this value.
+/// If a node starts with a full disk, its first segment has the normal size divided by this value.
 const EMERGENCY_SEGMENT_DIVISOR: u64 = 16;
 
 /// The segment that is being written.
@@ -156,9 +157,9 @@ impl SegmentFiles {
         Ok(())
     }
 
-    /// Like [`Self::start`], but falls back to a small segment if a full one does not fit. A node
-    /// with a full disk must start so that it can serve its data. It then accepts votes but no
-    /// proposals.
+    /// Like [`Self::start`], but falls back to a small segment if one of the normal size does not
+    /// fit. A node with a full disk must be able to start, so that it can serve its data. It then
+    /// accepts votes but no proposals.
     pub(super) fn start_first(&mut self, number: u64) -> io::Result<ActiveSegment> {
         match self.start(number) {
             Err(error) if is_no_space(&error) => {
@@ -169,8 +170,8 @@ impl SegmentFiles {
         }
     }
 
-    /// Turns a spare into segment `number`. The new name is durable on return. Any existing content
-    /// is stale and carries other segment numbers.
+    /// Renames a spare file to segment `number`. The new name is durable on return. Stale records
+    /// in the file are harmless, because they carry other segment numbers.
     pub(super) fn start(&mut self, number: u64) -> io::Result<ActiveSegment> {
         if self.spares.is_empty() {
             self.create_spare(self.size)?;

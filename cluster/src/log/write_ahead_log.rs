@@ -82,7 +82,8 @@ impl SegmentedLog {
         }
     }
 
-    /// Updates a group in memory and queues its records under one lock, so that both orders agree.
+    /// Updates a group in memory and queues its records under one lock, so that changes reach the
+    /// disk in the order in which they were made in memory.
     fn write(
         &self,
         group: GroupId,
@@ -175,8 +176,8 @@ impl LogEngine for SegmentedLog {
     fn truncate(&self, group: GroupId, next: u64, done: Completion) -> Result<(), LogError> {
         self.write(group, done, |log| {
             log.truncate(next);
-            // The record stores the actual end, because `next` may be before the first or after the
-            // last entry.
+            // The record stores the log's actual end rather than `next`, which may lie before the
+            // first entry or after the last.
             let (index, payload) = (log.next(), Bytes::new());
             Ok(vec![(Record { kind: RecordKind::Truncate, group, index, payload }, 0)])
         })

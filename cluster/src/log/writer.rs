@@ -24,8 +24,8 @@ use crate::{
 /// The maximum size of a batch, unless a single record is larger.
 const MAX_BATCH_BYTES: usize = 4 << 20;
 const MAX_OPS_PER_RECEIVE: usize = 1024;
-/// The number of older segments in use at which the groups that pin the oldest are asked to
-/// checkpoint.
+/// When this many older segments are in use, the groups whose entries keep the oldest segment from
+/// being reused are asked to checkpoint.
 const PINNING_THRESHOLD: u64 = 6;
 
 /// An operation for the writer.
@@ -210,7 +210,8 @@ impl LogWriter {
                 at,
             });
         }
-        // The payload is already in `bytes`, and only an entry's index is needed later.
+        // An entry's payload is dropped here, because it is already in `bytes` and only the entry's
+        // index is needed after the write.
         let payload_len =
             if record.kind == RecordKind::Entry { Default::default() } else { record.payload };
         batch.records.push(Record { payload: payload_len, ..record });
@@ -244,8 +245,8 @@ impl LogWriter {
             if record.kind == RecordKind::State
                 && record == state_record(record.group, &GroupLogState::default())
             {
-                // A state record at the head of a segment describes an existing group. An empty one
-                // elsewhere removes a group.
+                // An empty state record removes the group. The state records at the start of a
+                // segment, in contrast, describe existing groups.
                 self.written.remove(&record.group);
                 continue;
             }
@@ -273,8 +274,8 @@ impl LogWriter {
         let keep =
             self.written.values().filter_map(DurableGroup::oldest_segment).min().unwrap_or(current);
         let oldest = self.segments.files.read().keys().next().copied().unwrap_or(current);
-        // An older segment holds the groups' states until the head of the active segment has been
-        // written.
+        // Nothing is released while the active segment is empty, because until its first write the
+        // groups' states exist only in an older segment.
         if keep > oldest && self.current.tail > 0 {
             self.segments.release_before(keep.min(current))?;
         }
