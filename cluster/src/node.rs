@@ -1,4 +1,4 @@
-//! One node's part of the cluster.
+//! The local node of the cluster, which owns the shared Raft log and runs the Raft groups.
 
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
@@ -27,7 +27,8 @@ pub struct NodeOptions {
     pub log: PathBuf,
     /// The transport to and from other nodes.
     pub network: Arc<dyn Network>,
-    /// The highest level that this node supports: [`LEVEL`], or less to emulate an earlier release.
+    /// The highest cluster feature level that this node supports: [`LEVEL`], or less to emulate an
+    /// earlier release.
     pub level: u32,
 }
 
@@ -47,7 +48,7 @@ impl fmt::Debug for NodeOptions {
 /// How often the free disk space is checked.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// One node's part of the cluster: the shared log and the groups that use it.
+/// The local node of the cluster. It owns the shared log and runs the Raft groups that use it.
 #[derive(Clone)]
 pub struct Node {
     inner: Arc<NodeInner>,
@@ -131,8 +132,8 @@ impl Node {
     }
 
     /// Returns the groups that have state in the log, whether or not they are running. A group that
-    /// is not running prevents log segments from being reused, so start it or remove it with
-    /// [`Self::forget_group`].
+    /// is not running prevents log segments from being reused, so the caller must start it or
+    /// remove it with [`Self::forget_group`].
     pub fn stored_groups(&self) -> Vec<GroupId> {
         self.inner.engine.groups()
     }

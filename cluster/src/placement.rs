@@ -55,7 +55,7 @@ pub struct GroupView {
     pub learners: BTreeSet<NodeId>,
     pub leader: Option<NodeId>,
     /// The members, including the leader, that are caught up: they have the log except for a short
-    /// tail and, for a store, all bodies.
+    /// tail and, for a store, all message bodies.
     pub ready: BTreeSet<NodeId>,
 }
 
@@ -86,8 +86,9 @@ pub struct StoreView {
     pub bytes: u64,
     /// The store's group, or `None` if it has no reachable leader.
     pub group: Option<GroupView>,
-    /// While `group` is `None`, the membership as the reachable members know it. The ready members
-    /// are those with the longest log and all bodies. The state of unreachable members is unknown.
+    /// The membership as the reachable members know it, for use while `group` is `None`. Members
+    /// count as ready if they have the longest log and all message bodies. The state of unreachable
+    /// members is unknown.
     pub leaderless: GroupView,
 }
 

@@ -72,11 +72,13 @@ pub(crate) fn config(name: &str, timing: &RaftTiming) -> Result<Arc<openraft::Co
         // A leader without a quorum pauses, and probes its followers again at this interval.
         quorum_loss_probe_interval: Some(timing.election.1.as_millis() as u64 * 5 / 2),
         enable_pre_vote: Some(true),
-        // The state machine is not synced in `apply`, so a restarted leader must be elected again.
+        // `apply` does not sync the state machine to disk, so a restarted leader must win a new
+        // election instead of resuming its leadership.
         enable_leader_restore: Some(false),
-        // The checkpoint policy in `crate::group` triggers snapshots.
+        // Automatic snapshots are disabled, because the checkpoint policy in `crate::group`
+        // triggers them.
         snapshot_policy: openraft::SnapshotPolicy::Never,
-        // The same policy purges the log.
+        // Automatic log purging is disabled, because the checkpoint policy also purges the log.
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: MAX_APPEND_ENTRIES,
         purge_batch_size: 1,

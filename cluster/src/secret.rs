@@ -1,5 +1,5 @@
-//! A random secret per directory. The tags derived from it cannot be forged by someone who controls
-//! only the data stored in the directory's files.
+//! A random secret for each file system directory, from which the tags of the directory's files are
+//! derived. Someone who controls only the data stored in those files cannot forge a tag.
 
 use std::{io, path::Path};
 
@@ -15,9 +15,9 @@ const SECRET_LEN: usize = 32;
 pub struct DirSecret(hmac::Key);
 
 impl DirSecret {
-    /// Reads the secret of `dir`, or durably creates one if it is missing or corrupt. If `used`
-    /// says that files already depend on the secret, the directory is unrecoverable instead, and
-    /// the call fails with [`io::ErrorKind::InvalidData`]. Blocks.
+    /// Reads the secret of `dir`, or durably creates a new one if it is missing or corrupt. If
+    /// `used` is set, existing files depend on the secret, so a missing or corrupt secret is
+    /// unrecoverable and the call fails with [`io::ErrorKind::InvalidData`]. This function blocks.
     pub fn open(env: &Environment, dir: &Path, used: bool) -> io::Result<Self> {
         let path = dir.join(FILE_NAME);
         let mut bytes = [0; SECRET_LEN + 4];

@@ -26,12 +26,13 @@ pub use readers::ReaderPool;
 /// number that a release must know to use the database.
 #[derive(Clone, Copy, Debug)]
 pub enum Migration {
-    /// A release that does not know this step can still use the database, and its writes are valid
-    /// for releases that do: new columns have defaults, and triggers maintain derived data. The
-    /// step runs only once, even if an earlier release writes in between.
+    /// A backward-compatible step. A release that does not know the step can still use the
+    /// database, and its writes are valid for releases that do: new columns have defaults, and
+    /// triggers maintain derived data. The step runs only once, even if an earlier release writes
+    /// to the database afterwards.
     Compatible(&'static str),
-    /// Only releases that know this step can use the database. The preceding release must already
-    /// know it, or an upgrade could not be rolled back.
+    /// An incompatible step, after which only releases that know it can use the database. The
+    /// preceding release must already know the step, or an upgrade could not be rolled back.
     Breaking(&'static str),
 }
 
@@ -151,7 +152,8 @@ impl Database {
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let source = Connection::open_with_flags(&self.path, flags)?;
         configure_connection(&source)?;
-        // The first read fixes the transaction's snapshot.
+        // SQLite takes a transaction's snapshot at its first read, so the schema version is read
+        // here to pin the current content.
         source.execute_batch("BEGIN")?;
         schema_version(&source)?;
         Ok(Box::new(move || {
@@ -189,7 +191,8 @@ fn configure_connection(connection: &Connection) -> Result<(), MachineError> {
     connection.busy_timeout(BUSY_TIMEOUT)?;
     connection.set_prepared_statement_cache_capacity(STATEMENT_CACHE_SIZE);
     connection.pragma_update(None, "synchronous", "NORMAL")?;
-    // Checkpoints run when they are due, not when the last connection closes. See `Group::stop`.
+    // Disable the checkpoint that SQLite runs when the last connection closes. `Group::stop`
+    // decides whether to take one at shutdown.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     connection.pragma_update(None, "foreign_keys", true)?;
     connection.pragma_update(None, "trusted_schema", false)?;

@@ -129,7 +129,7 @@ impl<T> Receiver<T> {
         let shared = self.shared.clone();
         loop {
             let mut changed = std::pin::pin!(shared.changed.notified());
-            // No notification can be missed after this point.
+            // Register as a waiter before reading the version, so that no notification is missed.
             changed.as_mut().enable();
             let version = shared.version.load(Ordering::SeqCst);
             if version != self.seen {

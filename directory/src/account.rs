@@ -71,21 +71,22 @@ pub enum AccountState {
 }
 
 impl AccountState {
-    /// The reason for a mapped account that is disabled in its source.
+    /// The disable reason of a mapped account that is disabled in its source.
     pub const DISABLED_IN_SOURCE: &str = "disabled in the directory";
-    /// The reason for a mapped account that has been removed from its source.
+    /// The disable reason of a mapped account that has been removed from its source.
     pub const REMOVED_FROM_SOURCE: &str = "no longer in the directory";
-    /// The reason for a mapped account that the administrator has not selected, or has deselected.
+    /// The disable reason of a mapped account that the administrator has not selected, or has
+    /// deselected.
     pub const NOT_SELECTED: &str = "not chosen from the directory";
-    /// The reason for a shared mailbox, such as `info@`. It receives mail and appears in the
-    /// address book. Requires level 8.
+    /// The disable reason that marks a shared mailbox, such as `info@`. The account cannot log in,
+    /// but it receives mail and appears in the address book. Requires level 8.
     pub const SHARED: &str = "a shared mailbox: nobody signs on as it";
-    /// The reason for a linked mailbox, whose owner has an account in another domain. It receives
-    /// mail and appears in the address book. Requires level 8.
+    /// The disable reason that marks a linked mailbox, whose owner has an account in another
+    /// domain. It receives mail and appears in the address book. Requires level 8.
     pub const LINKED: &str = "its owner signs on with an account of another domain";
 
-    /// The reason for the account whose mailbox holds the public folders of its domain. Requires
-    /// level 10.
+    /// The disable reason that marks the account whose mailbox holds the public folders of its
+    /// domain. Requires level 10.
     pub const PUBLIC: &str = "the public folders of its domain: nobody signs on as it";
 
     /// Returns whether the account was disabled by a local decision, rather than by its source or
@@ -249,9 +250,9 @@ pub struct Account {
     /// pattern (`sales`, `info*`, `*`).
     pub name: String,
     pub display_name: String,
-    /// The addresses at which the account receives mail in addition to a user's `name@domain`.
-    /// Groups have only these. Each is a local part in the account's domain or a full address in
-    /// any local domain. The first one is the primary address.
+    /// The addresses at which the account receives mail. A user also receives mail at
+    /// `name@domain`, but a group does not. Each address is a local part in the account's domain or
+    /// a full address in any local domain. The first one is the primary address.
     pub addresses: Vec<String>,
     pub origin: AccountOrigin,
     pub state: AccountState,

@@ -44,7 +44,7 @@ impl Document for Appearance {
     type Key = Option<DomainId>;
 }
 
-/// The logo of a domain, or the global one, as text.
+/// The logo of a domain, or the global logo, encoded as text.
 #[derive(Serialize, Deserialize)]
 struct Logo(String);
 

@@ -56,9 +56,9 @@ pub enum Change {
     PutSource(Box<SourceSpec>),
     /// Removes a source. Its accounts are disabled but not removed.
     RemoveSource(SourceId),
-    /// Applies the result of a source sync: accounts to create, update or disable. See
-    /// [`SyncBatch`]. This is the only change that degrades individual accounts instead of being
-    /// refused as a whole.
+    /// Applies the result of a source sync: accounts to create, update or disable. Unlike other
+    /// changes, it is not refused because of a conflict; the affected account is stored without the
+    /// conflicting name or address. See [`SyncBatch`].
     Sync(Box<SyncBatch>),
     /// Records the progress and status of a source sync.
     SourceProgress {
@@ -231,7 +231,8 @@ impl Change {
             | Self::PutSecret { .. }
             | Self::PutEphemeral { .. }
             | Self::Audit(_)
-            // The proposer supports the level that it names, and so do all other members.
+            // Raising the level needs no minimum level, because the proposer and all other members
+            // already support the new level.
             | Self::SetLevel(_) => 1,
             Self::PutNode(_)
             | Self::PutStore(_)
@@ -266,7 +267,8 @@ impl Change {
 /// Returns the minimum cluster level at which `account` may be written, given its kind and
 /// contents.
 fn required_level(account: &Account) -> u32 {
-    // Older releases would treat shared and linked mailboxes as disabled by a local decision.
+    // Shared and linked mailboxes need level 8, because older releases would treat them as accounts
+    // that were disabled locally.
     if account.state != AccountState::Enabled && account.state.is_in_use() {
         return 8;
     }

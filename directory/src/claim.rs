@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use crate::{Account, AccountKind, AccountOrigin, DomainId, name};
 
-/// The cluster level from which a mapped user's name is an address only while that address is not
-/// assigned to another account. See [`ClaimSpace::UserName`].
+/// The cluster level from which user names are claimed separately from addresses. A mapped user
+/// then receives mail at `name@domain` only if that address is not assigned to another account. See
+/// [`ClaimSpace::UserName`].
 pub(crate) const MIN_LEVEL_NAME_CLAIMS: u32 = 8;
 
 /// A namespace within which claims are unique. The discriminants are stored in the database.

@@ -121,7 +121,8 @@ pub type InviteId = [u8; 16];
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invite {
     pub id: InviteId,
-    /// The value against which proof of the secret is verified. It is never displayed.
+    /// The value that is used to verify that a joining node knows the invitation's secret. It is
+    /// never displayed.
     pub verifier: Vec<u8>,
     pub created: Timestamp,
     pub expires: Timestamp,
@@ -257,7 +258,7 @@ pub(crate) fn store_of(store: Option<StoreId>) -> StoreId {
 /// lowest id.
 pub(crate) fn room_store(recorded: Option<&str>, stores: &[StoreInfo]) -> StoreId {
     let recorded = recorded.and_then(|store| store.parse().ok()).map(StoreId);
-    // A lost store holds no data.
+    // Stores without replicas are skipped, because they were lost and hold no data.
     let available = stores.iter().filter(|store| !store.replicas.is_empty()).map(|store| store.id);
     let recorded = recorded.filter(|recorded| available.clone().any(|store| store == *recorded));
     recorded.or_else(|| available.min()).unwrap_or(DEFAULT_STORE)

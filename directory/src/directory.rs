@@ -42,8 +42,8 @@ const MAX_PAGE_SIZE: usize = 1_000;
 /// The maximum number of audit entries in one response.
 const MAX_AUDIT_RESULTS: usize = 10_000;
 
-/// For events with at most this many attendees, every address is resolved to find those that belong
-/// to an account.
+/// The number of event attendees up to which [`Directory::own_addresses_among`] always resolves
+/// every address.
 const MAX_ATTENDEE_LOOKUPS: usize = 200;
 
 /// The options for opening the directory.
@@ -250,8 +250,9 @@ impl Directory {
         self.read(|index| index.resolve_user(address, flags, now))
     }
 
-    /// Returns whether mail accepted for this mailbox must not be resolved again, because its owner
-    /// is a leaver or forwards mail.
+    /// Returns whether mail that was accepted for this mailbox must be delivered there without
+    /// being resolved again. This is the case if the owner is a leaver (a disabled or expired user)
+    /// or forwards mail.
     pub fn is_delivery_final(&self, account: AccountId) -> bool {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.is_delivery_final(account, now))
@@ -439,8 +440,8 @@ impl Directory {
         let is_listed =
             |address: &&String| addresses.iter().any(|own| own.eq_ignore_ascii_case(address));
         let mut own: Vec<String> = candidates.iter().filter(is_listed).cloned().collect();
-        // An invitation to a whole organisation does not address anyone by a secondary name, so
-        // long lists are not resolved after a direct match.
+        // A long list is not resolved once one of its addresses has matched directly, because an
+        // invitation to a whole organisation does not address anyone by a secondary name.
         if own.is_empty() || candidates.len() <= MAX_ATTENDEE_LOOKUPS {
             // An alias that expands only to this account counts as its own address. A group does
             // not, even if the account may send as the group.

@@ -143,7 +143,8 @@ impl Index {
         let stores = &self.configuration.stores;
         match stores.iter().find(|known| known.id == store) {
             Some(known) => known.replicas.is_empty(),
-            // A store whose id is higher than all known ids may simply be too new for this node.
+            // An unlisted store counts as lost only if a later store is listed or a move refers to
+            // it. Otherwise this node may simply not have learned of the store yet.
             None => {
                 stores.iter().any(|known| known.id > store)
                     || self.moves.values().any(|one| one.to == store || one.from == store)

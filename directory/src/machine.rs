@@ -219,8 +219,8 @@ impl CommandContext<'_> {
         let had_admin = affects_admins && administrators::has_full_administrator(self.db)?;
         self.apply_change(change, 0)?;
         if self.effect.claims_released {
-            // The collisions of other accounts appear in the audit log and the collision list, but
-            // not in this response.
+            // Retrying other accounts can produce collisions. Those appear in the audit log and the
+            // collision list, but the response keeps only this change's own collisions.
             let own = std::mem::take(&mut self.effect.collisions);
             self.retry_degraded()?;
             self.effect.collisions = own;

@@ -12,8 +12,8 @@ use crate::{
     UnreadableDocument,
 };
 
-/// The metadata of a removed user's mailbox. It is almost empty for a mailbox that an older release
-/// left behind.
+/// The metadata of a removed user's mailbox. Most fields are empty if an older release removed the
+/// user and left the mailbox behind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RetainedMailbox {

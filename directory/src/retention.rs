@@ -30,8 +30,8 @@ impl RetentionScope {
     }
 }
 
-/// A document of [`DocumentSpace::Retention`]. All values are in days, and 0 disables an inherited
-/// value.
+/// A retention policy, stored in [`DocumentSpace::Retention`]. All values are in days, and 0
+/// disables an inherited value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RetentionPolicy {

@@ -175,8 +175,8 @@ pub struct SettingSpec {
 
 macro_rules! settings {
     ($($(#[doc = $doc:literal])* $ident:ident = $name:literal, $kind:expr, $default:literal $(, since $level:literal)?;)*) => {
-        /// All settings. A new setting, or one that accepts new values, needs `since` with a new
-        /// [`posthouse_cluster::LEVEL`] once a release without it exists.
+        /// All settings. A new setting, or one that accepts new values, must declare `since` with a
+        /// new [`posthouse_cluster::LEVEL`] if a release without it has been published.
         pub const SETTINGS: &[SettingSpec] = &[$(SettingSpec {
             name: $name, kind: $kind, default: $default, description: concat!($($doc),*), level: since(&[$($level)?]),
         }),*];

@@ -81,8 +81,8 @@ impl Share {
     }
 }
 
-/// Returns the key prefix for a folder. The documents are removed together with the account
-/// `first`.
+/// Returns the key prefix of the documents about a folder. The key starts with the account `first`,
+/// so the documents are removed together with that account.
 pub(crate) fn key_prefix(first: AccountId, folder: u64) -> Vec<u8> {
     [first.0.as_bytes().as_slice(), &folder.to_be_bytes()].concat()
 }

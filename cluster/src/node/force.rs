@@ -20,8 +20,8 @@ pub struct ForceReport {
     pub last_index: u64,
     /// The last entry that this node knew to be committed.
     pub committed: u64,
-    /// The number of entries between `committed` and `last_index`. They now take effect, whether or
-    /// not they were acknowledged.
+    /// The number of entries between `committed` and `last_index`. The forced recovery commits
+    /// them, whether or not they had been acknowledged.
     pub uncertain: u64,
     /// The time since the last message from a leader, or `None` if there was none since the process
     /// started.
@@ -33,7 +33,8 @@ pub struct ForceReport {
 /// An error from [`Node::force_members`].
 #[derive(Debug, thiserror::Error)]
 pub enum ForceError {
-    /// The group is running and has a leader, on which the membership should be changed instead.
+    /// The group is running and has this leader. The membership should be changed through the
+    /// leader instead of being forced.
     #[error("the group has a leader, {0}: nothing needs to be forced")]
     HasLeader(NodeId),
     /// This node has no log entries of the group.

@@ -176,8 +176,8 @@ impl Node {
         erased.await.map_err(|_| storage(LogError::Closed))?.map_err(storage)
     }
 
-    /// Installs a snapshot that reaches the start of the log, from the first member that can supply
-    /// one.
+    /// Installs a snapshot from the first of `others` that can supply one recent enough for the
+    /// local log to continue from it without a gap.
     async fn restore_state(
         &self,
         spec: &GroupSpec,
@@ -221,7 +221,7 @@ impl Node {
         Ok(last.index)
     }
 
-    /// Checks that the log and the state machine belong together.
+    /// Checks that the state machine's applied position is consistent with the log.
     fn check_positions(&self, spec: &GroupSpec, machine: &RaftMachine) -> Result<(), OpenError> {
         let state = self.inner.engine.state(spec.id);
         let next = machine.applied_index().map_or(0, |index| index + 1);
@@ -287,8 +287,9 @@ impl Group {
             .map_err(|error| error.to_string())
     }
 
-    /// Refuses leadership transfers from now on. A store's home node gets leadership back as soon
-    /// as it responds, and would otherwise stop while holding it.
+    /// Refuses incoming leadership transfers, in preparation for stopping. Leadership is returned
+    /// to a store's home node (its preferred leader) as soon as that node responds, so the node
+    /// could otherwise be leader again when it stops.
     pub(super) fn refuse_leadership(&self) {
         self.inner.leaving.store(true, Ordering::SeqCst);
     }
@@ -307,9 +308,10 @@ impl Group {
         }
     }
 
-    /// Waits for pending proposals and stops the group. A sole member checkpoints first. With other
-    /// members, the state is left in the log, as after a crash: they have just changed leader, and
-    /// could be delayed by a disk that is flushing whole databases.
+    /// Waits for pending proposals and stops the group. A sole member takes a checkpoint first. If
+    /// there are other members, the checkpoint is skipped and the state is later replayed from the
+    /// log, as after a crash. Those members have just changed leader, and could be delayed by a
+    /// disk that is flushing whole databases.
     pub(super) async fn stop(&self) {
         // Every pending proposal holds a permit. Later proposals fail once the semaphore is closed.
         let all = self.inner.proposal_permits.acquire_many(crate::group::MAX_PENDING_PROPOSALS);
@@ -322,7 +324,8 @@ impl Group {
             let group = &self.inner.spec.name;
             tracing::warn!(target: "warning", %error, group, "no checkpoint at the stop");
         }
-        // A transfer to this node may have been in progress when it began to stop.
+        // Step down again, because a leadership transfer to this node may have been in progress
+        // when the node began to stop.
         self.step_down().await;
         let _ = self.inner.raft().shutdown().await;
     }

@@ -102,7 +102,8 @@ pub fn impact_of_losing(view: &ClusterView, node: NodeId) -> LossImpact {
                 let spare = other_complete_replicas(view, &store.leaderless, node)
                     .iter()
                     .any(|id| view.is_reachable(*id));
-                // An unreachable node may have more entries than all reachable ones.
+                // If `node` is unreachable, it may have more entries than all reachable members, so
+                // it counts as possibly the last complete replica.
                 match spare && view.is_reachable(node) {
                     true => loss.already_unavailable.push(store.id),
                     false => loss.last_replica.push(store.id),
@@ -189,7 +190,7 @@ fn removal_objection(view: &ClusterView, store: &StoreView, node: NodeId) -> Opt
     })
 }
 
-/// Returns the objection to removing `node` for a store without a leader.
+/// Returns the reason, if any, why a store that has no leader prevents the removal of `node`.
 fn leaderless_removal_objection(view: &ClusterView, store: &StoreView, node: NodeId) -> String {
     let (id, mailboxes) = (store.id.0, store.mailboxes);
     let rest: BTreeSet<NodeId> =

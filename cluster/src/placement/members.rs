@@ -91,9 +91,9 @@ fn change_voters(
     Some((MemberStep::SetVoters(voters), reason))
 }
 
-/// Returns the next set of voters. Outgoing voters without a replacement keep their vote, reachable
-/// ones first. Growth skips even sizes, which need a larger quorum without tolerating more
-/// failures.
+/// Returns the next set of voters on the way to the target. Voters that the target drops keep their
+/// vote until a replacement has caught up, and reachable ones are kept first. A growing set skips
+/// even sizes, which need a larger quorum without tolerating more failures.
 fn next_voters(
     view: &ClusterView,
     group: &GroupView,

@@ -1,4 +1,4 @@
-//! Chooses the home and the replicas of a store.
+//! Chooses the home node (the preferred leader) and the replicas of a store.
 
 use std::collections::BTreeSet;
 
@@ -73,8 +73,9 @@ impl StorePlanner<'_> {
         self.usable_replicas().filter(|node| self.is_complete(*node)).count()
     }
 
-    /// Returns the desired number of replicas, limited by the number of nodes. Unreachable nodes
-    /// count, because they may return and fewer voters would not help.
+    /// Returns the desired number of replicas, limited by the number of nodes that are not
+    /// draining. Unreachable nodes are counted, because they may return and reducing the number of
+    /// voters would not help.
     fn target_count(&self) -> usize {
         let nodes = self.view.nodes.iter().filter(|node| !node.draining).count();
         usize::from(self.store.wanted).clamp(1, nodes.max(1))
@@ -111,8 +112,9 @@ impl StorePlanner<'_> {
         Some((home, replicas, view.describe_problem(store.home)))
     }
 
-    /// Moves the home from a node with several stores to a node in the same site that leads no
-    /// mailboxes, because it is new, was drained or was down.
+    /// Moves a store's home from a node that is home to several stores to an idle node in the same
+    /// site. A node is idle if it is home to no mailboxes, for example because it is new, was
+    /// drained or was down.
     fn rebalance_home(&self, load: &NodeLoad) -> Option<ReplicaChange> {
         let (view, store) = (self.view, self.store);
         let idle_store = store.retired || store.mailboxes == 0;

@@ -39,9 +39,9 @@ fn rank(view: &ClusterView, id: NodeId) -> Option<CandidateRank> {
     }
 }
 
-/// Chooses an odd number of voters for the domain group. With three or more sites, no site has a
-/// quorum; with two, the site that has the quorum keeps it. A current voter stays unless it should
-/// and can be replaced.
+/// Chooses an odd number of voters for the domain group. With three or more sites, no single site
+/// holds a majority of the votes. With two sites, the site that holds the majority keeps it. A
+/// current voter is replaced only if that is necessary and a replacement is available.
 pub(super) fn domain_voters(view: &ClusterView) -> BTreeSet<NodeId> {
     let mut candidates: Vec<(CandidateRank, NodeId)> =
         view.nodes.iter().filter_map(|node| Some((rank(view, node.id)?, node.id))).collect();
@@ -100,7 +100,8 @@ fn quotas<'a>(
     }
     let half = number / 2;
     match sites.len() {
-        // A single voter needs no spreading, and may have to move to another site.
+        // A single voter cannot be spread over sites. Every site gets a quota of one, because the
+        // vote may have to move to another site.
         _ if number == 1 => sites.into_keys().map(|site| (site, 1)).collect(),
         1 => sites.into_keys().map(|site| (site, number)).collect(),
         2 => {
@@ -117,8 +118,8 @@ fn quotas<'a>(
 }
 
 /// Chooses the voters of a store's group: all replicas if their number is odd, and one fewer
-/// otherwise. Of two replicas only one votes. The other takes over only on the order of an
-/// administrator, who is then told what may be missing.
+/// otherwise. Of two replicas, only one votes. The other takes over only when an administrator
+/// promotes it, and the administrator is then told what data may be missing.
 pub(super) fn store_voters(
     view: &ClusterView,
     store: &StoreView,

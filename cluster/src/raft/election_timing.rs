@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-/// The timings of a group.
+/// A timing class: the heartbeat interval and election timeouts for groups with a given network
+/// latency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RaftTiming {
     /// The class applies to groups whose slowest member responds within this time.
     pub round_trip: Duration,
     /// The interval between the leader's heartbeats.
     pub heartbeat: Duration,
-    /// The minimum and maximum election timeout. A follower that hears nothing starts an election
-    /// after the maximum (the lease) plus a random time between the two.
+    /// The minimum and maximum election timeout. A follower that receives no heartbeat waits for
+    /// the maximum, which is the leader's lease, and then for a random time between the minimum and
+    /// the maximum, before it starts an election.
     pub election: (Duration, Duration),
 }
 
@@ -18,9 +20,9 @@ const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// All classes, in order of increasing latency. A heartbeat times out when the next one is due, so
-/// the interval exceeds the round-trip time. A vote takes two round trips, and the election timeout
-/// is several times that.
+/// All timing classes, in order of increasing latency. The heartbeat interval exceeds the
+/// round-trip time, because a heartbeat times out when the next one is due. The election timeout is
+/// several times the two round trips that a vote takes.
 pub(crate) const TIMING_CLASSES: [RaftTiming; 5] = [
     RaftTiming { round_trip: ms(10), heartbeat: ms(60), election: (ms(220), ms(380)) },
     RaftTiming { round_trip: ms(40), heartbeat: ms(90), election: (ms(400), ms(650)) },
@@ -30,8 +32,8 @@ pub(crate) const TIMING_CLASSES: [RaftTiming; 5] = [
 ];
 
 /// How long a leader is certain to remain leader after sending a heartbeat that a quorum
-/// acknowledged. It is shorter than the lease of every class, because members may use different
-/// classes. The remaining margin covers clock drift.
+/// acknowledged. This is shorter than the lease of every timing class, because members may use
+/// different classes. The difference is a margin for clock drift.
 pub(crate) const READ_LEASE: Duration = ms(340);
 
 /// A faster class is chosen only if the round-trip time is below its limit by this factor, so that

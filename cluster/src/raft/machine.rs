@@ -92,9 +92,10 @@ impl MachineHandle {
         Ok(Self { jobs, failure, damaged, disk_full, counters, cached_snapshot, scratch, schema })
     }
 
-    /// Records the position of the snapshot that the next receiver will get, or `None` if a new one
-    /// will be built. openraft assumes that the receiver's log ends where the current snapshot
-    /// does, so that snapshot must never be newer than the one that is sent.
+    /// Records the position of the cached snapshot that the next receiver will get, or `None` if a
+    /// new one will be built. After a transfer, openraft assumes that the receiver's log ends at
+    /// the snapshot that is reported to openraft as current. The reported snapshot must therefore
+    /// never be newer than the one that is sent.
     pub(crate) fn set_cached_snapshot(&self, applied: Option<&AppliedPosition>) -> io::Result<()> {
         let meta = match applied {
             Some(applied) => {

@@ -125,7 +125,8 @@ impl RaftLog {
             Some(vote) => {
                 self.run_durably(|done| self.engine.save_vote(self.group, vote, done)).await
             }
-            // Without a vote, nothing has been acknowledged.
+            // If no vote is stored, this node has acknowledged nothing, so there is nothing to
+            // flush.
             None => Ok(()),
         }
     }
@@ -232,8 +233,9 @@ impl RaftLogStorage<Types> for RaftLog {
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         let Some(bytes) = self.engine.state(self.group).committed else { return Ok(None) };
         let committed = codec::decode_log_id(&bytes)?;
-        // A quorum of other members may have committed entries that were not on this disk when the
-        // power failed.
+        // The stored commit index can exceed the local log, because a quorum of other members may
+        // have committed entries that were not on this disk when the power failed. The result is
+        // therefore capped at the last local entry.
         let last = self.get_log_state().await?.last_log_id;
         Ok(match last {
             Some(last) if last.index < committed.index => Some(last),

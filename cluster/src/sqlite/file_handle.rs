@@ -28,7 +28,8 @@ pub(super) fn file(path: &Path) -> io::Result<SharedFile> {
     let present = path.metadata()?;
     if let Some(shared) = files.get(path).and_then(Weak::upgrade) {
         let known = shared.metadata()?;
-        // The path may refer to a different file by now.
+        // Reuse the descriptor only if the file at `path` has not been replaced since it was
+        // opened.
         if (known.dev(), known.ino()) == (present.dev(), present.ino()) {
             return Ok(shared);
         }

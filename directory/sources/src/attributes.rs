@@ -13,10 +13,11 @@ use crate::{
 /// The maximum length of a value taken from an entry, in bytes. It equals the limit of the
 /// cluster's directory.
 pub(crate) const MAX_TEXT: usize = 1_024;
-/// The maximum number of names taken from one list. It is slightly above the stored limit, so that
-/// the excess is reported.
+/// The maximum number of names taken from one list. It is slightly above the number that an account
+/// can store, so that an overlong list is reported instead of being silently truncated.
 const MAX_NAMES: usize = 64;
-/// The maximum number of addresses, chosen like `MAX_NAMES`.
+/// The maximum number of addresses taken from an entry. Like `MAX_NAMES`, it is slightly above the
+/// number that an account can store.
 const MAX_ADDRESSES: usize = 512;
 
 /// Applies the size limits to an entry. Texts and lists are truncated. Overlong names are dropped,

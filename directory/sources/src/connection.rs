@@ -21,7 +21,8 @@ const MAX_ENTRY_BYTES: usize = 16 << 20;
 pub(crate) struct LdapConnection {
     pub(crate) ldap: Ldap,
     pub(crate) controller: Controller,
-    /// The referrals that searches have returned. They are never followed (A22).
+    /// The referrals that searches have returned. They are never followed (A22 in
+    /// `docs/attacks.md`).
     pub(crate) referrals: Referrals,
 }
 
@@ -72,7 +73,7 @@ impl LdapConnection {
     }
 
     /// Reads one page and returns the cookie for the next, which is empty after the last page.
-    /// Referrals are never followed (A22).
+    /// Referrals are never followed (A22 in `docs/attacks.md`).
     pub(crate) async fn search_page(
         &mut self,
         search: &SearchParams<'_>,

@@ -66,8 +66,8 @@ fn default_port(tls: SourceTls) -> u16 {
 }
 
 /// Returns the configured servers in their order or, if there are none, those from DNS with the
-/// nearest first. `last` is the server that responded most recently. It comes first among
-/// configured servers, and first within its distance class among discovered ones.
+/// nearest first. `last` is the server that responded most recently. Among configured servers it is
+/// tried first. Among discovered servers it is tried before the others that are equally near.
 pub(crate) async fn ordered_controllers(
     spec: &SourceSpec,
     last: Option<&Controller>,

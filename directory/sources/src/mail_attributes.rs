@@ -22,8 +22,8 @@ pub struct MailAttributes {
     pub allowed_senders: Option<Vec<MemberRef>>,
     /// The users and groups that may not send to the recipient.
     pub blocked_senders: Vec<MemberRef>,
-    /// Whether Exchange moderated the recipient's messages. Here only the moderators may send, so
-    /// they are in `allowed_senders`.
+    /// Whether Exchange moderated the recipient's messages. Moderation is mapped to a sender
+    /// restriction: `allowed_senders` lists the moderators and the senders who bypass moderation.
     pub moderated: bool,
     pub forward: Option<ForwardTarget>,
     /// Whether forwarded mail is also delivered to the recipient's own mailbox.
@@ -140,7 +140,8 @@ impl MailAttributes {
                 .then(|| all(&sender_attributes));
         let moderated = is_true("msexchenablemoderation");
         if moderated {
-            // Without a moderator, messages would have been held indefinitely.
+            // If the entry names no moderator, its owners are used. Otherwise nobody could have
+            // approved the held messages.
             let moderator_attributes: &[&str] = match entry.bytes("msexchmoderatedbylink") {
                 Some(_) => &["msexchmoderatedbylink"],
                 // The owners act as moderators.
@@ -212,8 +213,9 @@ fn forward_target(entry: &LdapEntry) -> Option<ForwardTarget> {
         return Some(ForwardTarget::Member(member));
     }
     let address = match entry.text("msexchgenericforwardingaddress") {
-        // A mail-enabled user has an account here and an external mailbox. The targetAddress of
-        // other types is ignored, because that of a cloud mailbox would send mail to the cloud.
+        // A mail-enabled user has an account in the directory but an external mailbox, whose
+        // address is targetAddress. Other recipient types ignore that attribute, because for a
+        // cloud mailbox it would forward the mail to the cloud.
         "" if entry.number("msexchrecipienttypedetails") == Some(MAIL_USER) => {
             entry.text("targetaddress")
         }

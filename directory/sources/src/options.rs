@@ -339,8 +339,8 @@ pub fn format_key(kind: SourceKind, key: &[u8]) -> String {
 }
 
 /// Returns whether a key is a UUID. All other keys are text. The two forms come from different
-/// attributes, so a UUID and a text key do not contradict each other, whereas two texts of
-/// different length do.
+/// attributes, so one entry can have both a UUID and a text key, whereas two different text keys
+/// identify different entries even if their lengths differ.
 pub fn is_uuid(key: &[u8]) -> bool {
     key.len() == 16
 }

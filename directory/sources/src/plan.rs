@@ -36,10 +36,10 @@ pub const DISABLED_IN_SOURCE: &str = AccountState::DISABLED_IN_SOURCE;
 pub const DELETED_IN_SOURCE: &str = AccountState::REMOVED_FROM_SOURCE;
 /// See [`AccountState::NOT_SELECTED`].
 pub const NOT_SELECTED: &str = AccountState::NOT_SELECTED;
-/// This many removals never need confirmation, whatever the percentage threshold.
+/// The number of removals that never needs confirmation, regardless of the percentage threshold.
 pub const MIN_REMOVAL_THRESHOLD: usize = 5;
-/// One in this many accounts may be removed without confirmation if a lookup by key has verified
-/// each deletion.
+/// Up to a quarter of the accounts may be removed without confirmation, provided that a lookup by
+/// key has verified each deletion.
 const VERIFIED_REMOVAL_DIVISOR: usize = 4;
 /// How long one domain controller may lag behind another. Replication between sites takes three
 /// hours by default.
@@ -95,8 +95,8 @@ pub struct KnownAccounts {
     /// The addresses of each account that the source does not list: former addresses and those
     /// added locally.
     pub extra_addresses: HashMap<AccountId, Vec<String>>,
-    /// The problems of each account that could not be applied in full. An account that is disabled
-    /// for such a problem was disabled by the collision, not by an administrator.
+    /// The sync conflicts of each account that could not be stored as its source defines it. They
+    /// distinguish an account that a conflict disabled from one that an administrator disabled.
     pub collisions: HashMap<AccountId, Vec<String>>,
 }
 
@@ -184,7 +184,8 @@ pub fn plan_sync(
     let members = MemberResolver::new(config, previous, &read.entries, &entries);
     let entries = match &config.selected {
         None => entries,
-        // Only a full sync reveals new members of a selected group.
+        // An incremental sync keeps only the accounts that are already mapped, because only a full
+        // sync reveals new members of a selected group.
         Some(_) if !read.is_full => retain_mapped(entries, &known),
         Some(selected) => retain_selected(&read.entries, entries, selected, &members),
     };
@@ -228,8 +229,9 @@ impl PlanConfig {
     /// Returns whether the server shows the account as it was before it was disabled, because the
     /// change has not yet replicated.
     fn is_stale_entry(&self, entry: &MappedEntry, before: &Account) -> bool {
-        // An entry that disappears and returns need not have changed. An entry that the directory
-        // enables always changes, regardless of the last local write.
+        // A removed entry can reappear with its old change time, so it counts as stale only if the
+        // removal may not have replicated yet. Re-enabling an entry always updates its change time,
+        // so for a disabled account that time can be trusted after any recent failover.
         let was_removed = matches!(&before.state, AccountState::Disabled(cause) if [DELETED_IN_SOURCE, NOT_SELECTED].contains(&&**cause));
         let may_lag = match was_removed {
             true => self.may_be_unreplicated(before.changed),
@@ -295,12 +297,13 @@ fn deduplicate_by_key<'a>(
     unique
 }
 
-/// Returns the accounts whose entries have switched to another kind of key, each with its new key.
-/// This happens when the bind account sees a different key attribute.
+/// Returns the accounts whose entries have switched to another kind of key (UUID or text), each
+/// with its new key. This happens when the bind account sees a different key attribute.
 ///
-/// An entry belongs to someone else if it has a different key of the account's original kind, or if
-/// the account's own key still exists or was reported as deleted. No accounts are rekeyed in
-/// selective mode, because the selection itself refers to keys and an administrator must review it.
+/// An entry with the account's DN is treated as a different account if it has another key of the
+/// original kind, or if the account's own key still exists or was reported as deleted. No accounts
+/// are rekeyed if entries are selected individually, because the selection itself refers to keys
+/// and an administrator must review it.
 fn rekeyed_accounts<'a>(
     config: &PlanConfig,
     previous: &'a KnownAccounts,
@@ -514,11 +517,13 @@ fn plan_removals(
     let read_keys: HashSet<&[u8]> = entries.iter().map(|entry| entry.header.key).collect();
     let deleted: HashSet<&[u8]> = read.deleted.iter().map(Vec::as_slice).collect();
     let listed = |key: &[u8]| {
-        // In a full sync in selective mode, any entry that was not retained is no longer selected.
+        // When entries are selected individually, a full sync retains only the selected ones. Any
+        // other entry has been deselected, so it counts as missing even if it still exists.
         (config.selected.is_none() || !read.is_full)
             && existing.is_some_and(|keys| keys.contains(key))
     };
-    // A lagging server does not yet have the accounts from the last few hours.
+    // Recently created or changed accounts do not count as missing, because a lagging server may
+    // not have them yet.
     let is_recent = |entry: &&AccountEntry| {
         let account = entry.view();
         let known_gone = source_key(&account).is_some_and(|key| deleted.contains(key));
@@ -819,7 +824,8 @@ impl AccountBuilder<'_> {
     }
 }
 
-/// Applies the same rules as the cluster's directory (F10-3), which has the final say.
+/// Returns whether `name` is a valid local part. The cluster's directory applies the same rules and
+/// makes the final decision.
 fn is_valid_local_part(name: &str) -> bool {
     !name.is_empty()
         && name.len() <= 64

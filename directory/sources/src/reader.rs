@@ -24,8 +24,8 @@ pub(crate) enum SourceReader {
 }
 
 impl SourceReader {
-    /// Connects to the first working server. `preferred`, the server of the previous sync, is tried
-    /// first unless others are nearer.
+    /// Connects to the first available server. `preferred`, the server of the previous sync, is
+    /// tried first unless others are nearer.
     pub(crate) async fn open(
         spec: &SourceSpec,
         options: &EffectiveOptions,
@@ -173,8 +173,8 @@ impl SourceReader {
         }
     }
 
-    /// Reads the groups that contain these accounts. A group does not change when one of its
-    /// members starts to be mapped.
+    /// Reads the groups that contain these accounts. An incremental query misses those groups,
+    /// because a group's entry does not change when a member becomes mapped.
     pub(crate) async fn read_groups_of(
         &mut self,
         members: &[MemberName],
@@ -254,7 +254,8 @@ impl SourceReader {
     pub(crate) fn is_same_database(&self) -> bool {
         match self {
             Self::ActiveDirectory(reader) => reader.same_database,
-            // The same host name may refer to a different database.
+            // Other LDAP servers are identified only by host name, which may refer to a different
+            // database than before.
             Self::Ldap(_) => false,
         }
     }
@@ -263,7 +264,7 @@ impl SourceReader {
     pub(crate) async fn deleted_keys(&mut self, since: u64) -> Result<Vec<Vec<u8>>, SourceError> {
         match self {
             Self::ActiveDirectory(reader) => reader.deleted_keys(since).await,
-            // The key listing detects deletions.
+            // Other LDAP directories do not report deletions. The key listing detects them instead.
             Self::Ldap(_) => Ok(Vec::new()),
         }
     }

@@ -71,7 +71,8 @@ pub struct SourceStatus {
     pub warnings: Vec<String>,
 }
 
-/// The in-memory state between the syncs of one source. Losing it costs one key listing.
+/// The in-memory state that is kept between the syncs of one source. If it is lost, the only cost
+/// is one extra key listing (a search for the keys of all entries).
 #[derive(Default)]
 struct SyncState {
     controller: Option<Controller>,
@@ -79,7 +80,8 @@ struct SyncState {
     full_duration: Duration,
     last_listing: Option<Instant>,
     listing_duration: Duration,
-    /// Whether something changed since the last key listing, so that removals may be undetected.
+    /// Whether a key listing is due, because the source has changed since the last one and entries
+    /// may have been removed unnoticed.
     needs_listing: bool,
     /// Whether something changed that requires a full sync to determine the selection.
     needs_full_sync: bool,
@@ -268,8 +270,8 @@ impl SyncerInner {
         self.directory.document(DocumentSpace::SourceOptions, spec.id.0.as_bytes())
     }
 
-    /// Forces a key listing when this node next becomes leader, because the current leader may
-    /// leave one outstanding.
+    /// Forces a key listing when this node next becomes leader, because the current leader may step
+    /// down before it runs a listing that is due.
     fn reset_listings(&self) {
         for slot in self.slots.lock().values() {
             if let Ok(mut state) = slot.state.try_lock() {

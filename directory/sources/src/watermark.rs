@@ -15,8 +15,8 @@ const MAPPING_REVISION: u8 = 1;
 const MAX_OTHER_SERVERS: usize = 8;
 
 /// The position up to which a source has been synchronised, and on which server. Each domain
-/// controller has its own update sequence numbers. For directories other than Active Directory,
-/// `usn` is a modifyTimestamp in milliseconds since the Unix epoch.
+/// controller has its own update sequence numbers (USNs). For directories other than Active
+/// Directory, `usn` is a modifyTimestamp in milliseconds since the Unix epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Watermark {
     version: u8,

@@ -9,7 +9,8 @@ use crate::{AccountId, DomainId, SourceId};
 pub trait DocumentKey: Sized {
     fn encode(self) -> Vec<u8>;
 
-    /// Returns `None` for the key of another type of document in the same space.
+    /// Decodes a key. Returns `None` if the bytes are the key of another document type in the same
+    /// space.
     fn decode(bytes: &[u8]) -> Option<Self>;
 }
 
@@ -72,7 +73,7 @@ impl DocumentKey for String {
     }
 }
 
-/// A key that the module of the document encodes.
+/// A raw key, whose encoding is left to the module that defines the document.
 impl DocumentKey for Vec<u8> {
     fn encode(self) -> Vec<u8> {
         self

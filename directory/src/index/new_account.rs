@@ -20,7 +20,8 @@ impl Index {
             let host = self.domain(domain).map_or("", |domain| domain.name.as_str());
             let address = format!("{local}@{host}");
             for id in &self.recipients(domain, &local).collect::<Vec<_>>() {
-                // Groups can share an address with other accounts.
+                // An address that belongs to a group is not a conflict, because groups can share an
+                // address with other accounts.
                 let owner = self.entries.get(id).and_then(|entry| entry.account());
                 if let Some(owner) = owner.filter(|one| !matches!(one.kind, AccountKind::Group(_)))
                 {

@@ -18,10 +18,11 @@ const TOMBSTONE: u8 = 0xFF;
 /// The number of posting lists. Trigrams are hashed to 16 bits, so a list can contain false
 /// positives.
 const POSTING_LISTS: usize = 1 << 16;
-/// A full scan is faster than a posting list that holds more than one in this many entries.
+/// A posting list is used only if it holds at most an eighth of all entries. Otherwise a full scan
+/// is faster.
 const SCAN_THRESHOLD_DIVISOR: usize = 8;
-/// The maximum length of the second list relative to the first. Comparing positions takes a tenth
-/// of the time of checking a text.
+/// The second-shortest posting list is intersected with the shortest only if it is at most this
+/// many times as long. Comparing a position takes a tenth of the time of checking an entry's text.
 const MAX_INTERSECT_RATIO: u32 = 8;
 /// The number of garbage bytes that is always tolerated before compaction.
 const COMPACTION_SLACK: usize = 64 * 1024;

@@ -204,8 +204,9 @@ impl CommandContext<'_> {
             account.created = self.at;
         }
         account.changed = self.at;
-        // A delegate who sends on behalf of a person was not granted full mailbox access, and vice
-        // versa, so a conversion drops all delegates.
+        // Converting between a personal and a shared mailbox drops all delegates, because the
+        // grants differ: a person's delegates may send on that person's behalf, whereas the
+        // delegates of a shared mailbox have full access.
         if before.is_some_and(|before| before.is_shared_mailbox() != account.is_shared_mailbox()) {
             self.drop_documents(
                 |space| space == crate::DocumentSpace::Delegate,
@@ -359,15 +360,17 @@ impl CommandContext<'_> {
         self.write_account(Some(&before), account)
     }
 
-    /// Applies [`crate::Change::SetPublished`]. Claims are not checked, because other accounts may
-    /// own addresses of this account that predate the current domains.
+    /// Applies [`crate::Change::SetPublished`]. Address claims are not checked, because an address
+    /// that was stored before the domains last changed may belong to another account, and that
+    /// conflict must not block this change.
     pub(super) fn set_published(&mut self, id: AccountId, published: bool) -> CommandResult<()> {
         let before = self.require_account(id)?;
         self.save_account(Some(&before), Account { published, ..before.clone() })
     }
 
-    /// Migrates the claims so that user names are claimed separately from addresses. It must never
-    /// be refused, so it checks no other claims, which may predate the current domains.
+    /// Migrates the claims so that user names are claimed separately from addresses. The migration
+    /// must never be refused, so it does not check the other claims, which may conflict if they
+    /// were stored before the domains last changed.
     pub(super) fn migrate_name_claims(&mut self) -> CommandResult<()> {
         for id in rows::query_ids(self.db, "select id from account where kind = 1 order by id", [])?
         {

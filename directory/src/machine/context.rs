@@ -49,7 +49,8 @@ pub(crate) struct CommandEffect {
     pub(crate) ephemerals: BTreeSet<(String, Vec<u8>)>,
     pub(crate) documents: BTreeSet<(DocumentSpace, Vec<u8>)>,
     pub(crate) collisions: Vec<Collision>,
-    /// Whether a name or address became free, so that degraded accounts should be retried.
+    /// Whether a name or address became free. If so, the degraded accounts (mapped accounts that
+    /// were stored without a conflicting name or address) are retried.
     pub(crate) claims_released: bool,
     pub(crate) audit_entries: Vec<String>,
 }

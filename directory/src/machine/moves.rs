@@ -16,8 +16,8 @@ use crate::{AccountId, AccountKind, ChangeRefusedError, MailboxMove, MoveState, 
 const MAX_FINISHED: i64 = 1_000;
 /// The maximum number of queued and running moves.
 const MAX_OPEN: i64 = 100_000;
-/// The cluster level from which the mailboxes of a lost store go to their fallback stores. Older
-/// releases choose other stores.
+/// The cluster level from which the mailboxes of a lost store go to their fallback stores, in which
+/// a mailbox move left a copy. Older releases choose other stores.
 const MIN_LEVEL_FALLBACK_STORES: u32 = 6;
 /// The maximum length of a failure reason, in bytes.
 const MAX_REASON_LEN: usize = 1_024;

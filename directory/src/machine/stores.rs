@@ -57,7 +57,8 @@ impl CommandContext<'_> {
         }
         let present = before.as_ref().map_or(&[][..], |store| &store.replicas);
         for id in &store.replicas {
-            // In a new cluster, stores may be written before their nodes.
+            // An unknown node is accepted while no nodes are recorded, because in a new cluster the
+            // stores may be written before their nodes.
             match rows::node(self.db, *id)? {
                 Some(node) if !node.is_member() => {
                     return Err(ChangeRefusedError::NodeRemoved(*id).into());

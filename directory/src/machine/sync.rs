@@ -1,5 +1,6 @@
 //! Applies source syncs. A name or address that an account cannot have is omitted and reported for
-//! that account, instead of failing the batch.
+//! that account, instead of failing the batch. Such an account is called degraded, and is retried
+//! when a name or address becomes free.
 
 use std::collections::BTreeMap;
 
@@ -24,8 +25,8 @@ use crate::{
 
 /// The maximum number of degraded accounts that are retried after one command.
 const MAX_DEGRADED_RETRIES: usize = 1_000;
-/// The cluster level from which local decisions are preserved, even when source data that predates
-/// the decision is applied.
+/// The cluster level from which a sync preserves a local decision to disable or enable an account,
+/// even if the source data was read before that decision.
 const MIN_LEVEL_LOCAL_OVERRIDES: u32 = 5;
 
 impl CommandContext<'_> {
@@ -134,8 +135,8 @@ impl CommandContext<'_> {
         validate::validate_fields(&mut account, self.db)?;
         let assigned = assigned_addresses(&account, self.db);
         if let Some(before) = &before {
-            // A new extra address can go to another account as soon as the source assigns it to
-            // that account.
+            // An address that has just become an extra address is no longer assigned by the source,
+            // so another account may take it. Degraded accounts are therefore retried.
             if self.merge_local_data(before, &mut account)? {
                 self.effect.claims_released = true;
             }
@@ -377,7 +378,8 @@ impl CommandContext<'_> {
         claimant: &Account,
     ) -> CommandResult<bool> {
         let before = self.require_account(owner)?;
-        // The source may still list the addresses of a leaver.
+        // A leaver never takes an address from an account that is in use, although the source may
+        // still list the address for the leaver.
         if before.state.is_in_use() && !claimant.state.is_in_use() {
             return Ok(false);
         }
@@ -399,7 +401,8 @@ impl CommandContext<'_> {
         let mut account = before.clone();
         account.addresses.retain(|address| !is_claimed(address));
         rows::put_extra_addresses(self.db, owner, &extra)?;
-        // Conflicts over claims that predate the current domains must not block the write.
+        // Drop conflicting addresses first, so that one stored before the domains last changed
+        // cannot block the write.
         self.drop_conflicts(&mut account, &[], &mut Vec::new())?;
         self.write_account(Some(&before), account)?;
         Ok(true)
@@ -474,11 +477,12 @@ impl CommandContext<'_> {
         let mut account = before.clone();
         validate::validate_state(&AccountState::Disabled(cause.clone()))?;
         account.state = AccountState::Disabled(cause);
-        // The source may have assigned the account's addresses to another account.
+        // Degraded accounts are retried, because the source may have assigned this account's
+        // addresses to one of them.
         if metadata::level(self.db)? >= MIN_LEVEL_NAME_CLAIMS {
             self.effect.claims_released = true;
-            // Conflicts over claims that predate the current domains must not prevent disabling the
-            // account.
+            // Drop conflicting addresses first, so that one stored before the domains last changed
+            // cannot prevent disabling the account.
             self.drop_conflicts(&mut account, &[], &mut Vec::new())?;
         }
         self.write_account(Some(&before), account)

@@ -73,8 +73,8 @@ impl Drop for ProgressGuard<'_> {
 }
 
 impl SnapshotTransfers {
-    /// Sends a snapshot that reaches the start of the local log and includes entry `min_index`.
-    /// Returns once the receiver has installed it.
+    /// Sends a snapshot that includes entry `min_index` and is recent enough for the local log to
+    /// continue from it. Returns once the receiver has installed it.
     pub(crate) async fn send(
         &self,
         network: &dyn Network,
@@ -184,8 +184,8 @@ impl SnapshotTransfers {
         bytes.await.map(Bytes::from).map_err(|error| error.to_string())
     }
 
-    /// Returns the cached snapshot if it reaches the start of the log and includes entry
-    /// `min_index`. Otherwise builds a new one.
+    /// Returns the cached snapshot if it includes entry `min_index` and is recent enough for the
+    /// log to continue from it. Otherwise builds a new one.
     async fn get_or_build(&self, min_index: u64) -> io::Result<Arc<OutgoingSnapshot>> {
         let inner = &self.inner;
         if inner.disabled.load(Ordering::SeqCst) || inner.machine.damage().is_some() {

@@ -11,7 +11,7 @@ const VERSION: u8 = 1;
 const BEGIN: u8 = 1;
 const CHUNK: u8 = 2;
 const END: u8 = 3;
-// Earlier releases do not support the following kinds.
+// Earlier releases do not support the request kinds `FETCH` and `READ`.
 const FETCH: u8 = 4;
 const READ: u8 = 5;
 
@@ -24,7 +24,7 @@ pub(crate) struct BeginRequest {
     pub term: u64,
     /// The last index applied in the snapshot.
     pub index: u64,
-    /// As in [`crate::AppliedPosition`].
+    /// Raft's own state (log id and membership), as in [`crate::AppliedPosition`].
     pub opaque: Vec<u8>,
     pub files: Vec<SnapshotFile>,
     /// See [`crate::SchemaVersion::needed`]. It is encoded after the other fields, so that earlier
@@ -33,8 +33,8 @@ pub(crate) struct BeginRequest {
     pub schema: u32,
 }
 
-/// The response to [`BeginRequest`]: no snapshot is needed, or the bytes already received of each
-/// file.
+/// The response to [`BeginRequest`]. It says either that no snapshot is needed, or how many bytes
+/// of each file the receiver already has.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum BeginResponse {
     NotNeeded,

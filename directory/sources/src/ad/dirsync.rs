@@ -26,8 +26,8 @@ const MAX_BYTES: u32 = 1 << 20;
 const MAX_RESPONSES: usize = 100_000;
 /// The maximum cookie size, in bytes. A cookie has about 30 bytes per domain controller.
 const MAX_COOKIE: usize = 64 << 10;
-/// Above this number of changed entries, changes are read by update sequence number instead,
-/// because one search by key covers only a few entries.
+/// The maximum number of changed entries that are read by key. If more have changed, they are read
+/// by update sequence number instead, because one search by key covers only a few entries.
 const MAX_CHANGED: usize = 1_000;
 const KEYS_PER_SEARCH: usize = 50;
 /// Matches the entries that can be mapped, including deleted ones.
@@ -159,7 +159,8 @@ fn request_control(cookie: &[u8]) -> RawControl {
 /// Encodes the contents octets of an INTEGER.
 fn encode_integer(number: u32) -> Vec<u8> {
     let bytes = u64::from(number).to_be_bytes();
-    // The most significant bit is the sign.
+    // Skip leading zero bytes, but keep one if the next byte has its high bit set, because that bit
+    // would be read as the sign.
     let skip =
         bytes.windows(2).take_while(|pair| matches!(pair, [0, next] if *next < 0x80)).count();
     bytes.into_iter().skip(skip).collect()

@@ -22,7 +22,8 @@ pub(crate) struct ChangeListener {
 }
 
 impl ChangeListener {
-    /// Subscribes on the first working domain controller, trying `preferred` (`host:port`) first.
+    /// Subscribes to change notifications on the first available domain controller, trying
+    /// `preferred` (`host:port`) first.
     pub(crate) async fn listen(
         spec: &SourceSpec,
         password: &str,
@@ -91,7 +92,8 @@ impl ChangeListener {
     }
 }
 
-/// Excludes computer accounts, whose passwords and last logon times change constantly.
+/// Returns whether a changed entry may be mapped to an account. Computer accounts are excluded,
+/// because their passwords and last logon times change constantly.
 fn may_be_mapped(entry: &SearchEntry) -> bool {
     let classes = entry.attrs.get("objectClass").map(Vec::as_slice).unwrap_or_default();
     let has = |class: &str| classes.iter().any(|one| one.eq_ignore_ascii_case(class));

@@ -40,8 +40,8 @@ pub(crate) struct AdReader {
     /// The changes that DirSync reported for this sync, or `None` if update sequence numbers are
     /// used.
     delta: Option<DirSyncDelta>,
-    /// Whether the previous sync ended on this database and the database has not been rolled back
-    /// since.
+    /// Whether the previous sync read this domain controller's database, and the database has not
+    /// been rolled back since.
     pub(crate) same_database: bool,
     /// Whether the previous sync ended on another domain controller.
     pub(crate) server_changed: bool,
@@ -169,7 +169,8 @@ impl AdReader {
         };
         now.inherit_positions(stored);
         let usn = stored.usn_for(&now.invocation);
-        // A stored USN above the server's current one indicates a USN rollback.
+        // If the stored USN exceeds the server's current one, the server's database was rolled
+        // back, and a full sync is needed.
         let rolled_back = usn.is_some_and(|usn| usn > now.usn);
         let start = match usn.filter(|_| !rolled_back && stored.config_hash == now.config_hash) {
             None => SyncStart::Full,
@@ -254,8 +255,8 @@ impl AdReader {
         self.search_accounts(&filter).await
     }
 
-    /// Reads the groups that contain these new accounts. A group does not change when one of its
-    /// members starts to be mapped.
+    /// Reads the groups that contain these newly mapped accounts. An incremental query misses those
+    /// groups, because a group's entry does not change when a member becomes mapped.
     pub(crate) async fn read_groups_of(
         &mut self,
         members: &[&str],

@@ -46,7 +46,7 @@ pub struct AccountSpec {
 /// The name and password of a directory user who is authorised for the operation.
 #[derive(Clone)]
 pub struct DirectoryCredentials {
-    /// `DirectoryCredentials`, `user@domain` or `DOMAIN\user`.
+    /// The user name, in the form `Administrator`, `user@domain` or `DOMAIN\user`.
     pub user: String,
     /// The password, which is used once and zeroized.
     pub password: Zeroizing<String>,
@@ -367,8 +367,8 @@ async fn create(
             let (account, dn) = (account.to_owned(), result.dn.clone());
             return Err(JoinError::AccountExists { account, dn });
         }
-        // A user who may only create computer accounts is limited to the required attributes at
-        // creation.
+        // A user whose only right is to create computer accounts cannot set optional attributes at
+        // creation, so the account is created again below with only the required ones.
         Err(error) if is_attribute_rejection(&error) => {}
         Err(error) => return Err(error),
     }

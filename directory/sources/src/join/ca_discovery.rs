@@ -61,7 +61,8 @@ pub async fn discover_cas(
     let Some(pinned) = trust::pinned_certificates(&target.ca) else { return Ok(None) };
     let mut session = JoinSession::open(target, user, password).await?;
     let chain = probe::fetch_chain(target, &session.controller).await?;
-    // The chain comes from a second connection, which may have reached another host with this name.
+    // The leaf is checked against the pinned certificates again, because the chain comes from a
+    // second connection, which may have reached another host with this name.
     let leaf = chain.first().filter(|leaf| pinned.contains(leaf));
     let Some(leaf) = leaf else {
         return Err(JoinError::Source(crate::SourceError::Certificate {
@@ -138,7 +139,8 @@ fn find_issuers(
         |one: &&CertificateDer<'_>| subject(one).is_some_and(|s| names.contains(&s));
     let found: Vec<_> =
         published.iter().filter(has_issuer_subject).take(MAX_CAS).cloned().collect();
-    // A root is not sufficient if the intermediate is neither sent by the server nor stored.
+    // Verify the chain against only the CAs that will be stored. A root CA is not sufficient if the
+    // intermediate is neither sent by the server nor among them.
     let stored = trust::verify_chain(&found, chain, host);
     match (found.is_empty(), stored) {
         (false, Ok(())) => Ok(found),

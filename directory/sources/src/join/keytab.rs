@@ -61,7 +61,8 @@ impl KeytabWriter {
         }
         record.extend_from_slice(&NT_PRINCIPAL.to_be_bytes());
         record.extend_from_slice(&((created.0 / 1_000) as u32).to_be_bytes());
-        // A key version above 255 is stored only in the 32-bit field.
+        // A key version above 255 does not fit in this 8-bit field, which is then 0. The 32-bit
+        // field at the end of the record always holds the version.
         record.push(u8::try_from(kvno).unwrap_or_default());
         record.extend_from_slice(&key.etype.to_be_bytes());
         write_counted(&mut record, &key.bytes);

@@ -62,8 +62,8 @@ pub struct MachineKey {
     /// The time at which the password is retired, in milliseconds since the Unix epoch, or 0 if
     /// that is not yet known.
     pub until: u64,
-    /// The number of nodes that had been removed from the cluster when the password was created.
-    /// Nodes removed later know the password.
+    /// The number of nodes that had been removed from the cluster when the password was created. A
+    /// node that is removed later still knows the password, so a higher count triggers a rotation.
     pub removed_nodes: usize,
     /// Whether the previous passwords are discarded once this one is in use.
     pub forgets: bool,

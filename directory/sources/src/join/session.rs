@@ -105,7 +105,7 @@ pub(crate) struct JoinSession {
 }
 
 impl JoinSession {
-    /// Binds to the first working domain controller.
+    /// Binds to the first available domain controller.
     pub(crate) async fn open(
         target: &JoinTarget,
         user: &str,
@@ -138,8 +138,8 @@ impl JoinSession {
         Err(first_error.map_or_else(|| no_controllers_error(target), JoinError::from))
     }
 
-    /// Returns the target restricted to this domain controller, because changes made here have not
-    /// yet replicated to the others.
+    /// Returns the connection settings restricted to this domain controller. Later connections must
+    /// use it too, because this session's changes have not yet replicated to the other controllers.
     pub(crate) fn target(&self) -> JoinTarget {
         JoinTarget { controllers: vec![self.controller.address()], ..self.target.clone() }
     }

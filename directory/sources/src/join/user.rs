@@ -68,9 +68,9 @@ impl UserAccount {
         format!("{}@{}", self.account, self.domain.to_uppercase())
     }
 
-    /// Returns one keytab for each possible salt. The salt contains the name that the account had
-    /// when its password was set, taken from one of two attributes, and only a ticket shows which
-    /// keytab is correct.
+    /// Returns one keytab for each possible key salt. The salt contains the name that the account
+    /// had when its password was set, which comes from one of two attributes. Only decrypting a
+    /// ticket shows which keytab is correct.
     pub fn candidate_keytabs(&self, password: &str, now: Timestamp) -> Vec<Zeroizing<Vec<u8>>> {
         let realm = self.domain.to_uppercase();
         let by_principal = self.principal_name.split('@').next().unwrap_or_default();

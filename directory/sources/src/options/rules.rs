@@ -128,7 +128,7 @@ pub(crate) fn parse_generalized_time(text: &str) -> Option<u64> {
     if !(1..=31).contains(&day) || hour > 23 || minute > 59 {
         return None;
     }
-    // A day after the end of the month continues into the next month.
+    // The day is added as an offset, so a date such as 31 April rolls over into the next month.
     let month_start = utc::unix_seconds(Date::new(year as i16, month as i8, 1).ok()?);
     let seconds = month_start + (((day - 1) * 24 + hour) * 60 + minute) * 60 + second.min(59);
     u64::try_from(seconds.checked_mul(1_000)?).ok()

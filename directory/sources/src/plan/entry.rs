@@ -18,7 +18,7 @@ pub(super) struct EntryPlanner<'a> {
     external_addresses: usize,
     /// The DNs of the users whose entries have become resources.
     now_resources: Vec<&'a str>,
-    /// Those of these users whose entries are disabled.
+    /// The users in `now_resources` whose entries are disabled.
     to_disable: Vec<AccountId>,
 }
 
@@ -61,8 +61,8 @@ impl<'a> EntryPlanner<'a> {
         }
         let collided = previous.collisions.contains_key(&id);
         let outranked = self.precedence.outranked(&entry);
-        // The account name may be derived from an address; an outranked address is the last choice
-        // for that.
+        // Sort last the addresses to which another entry has a stronger claim, because the account
+        // name may be derived from an address and should not use one of those.
         entry.addresses.sort_by_key(|address| outranked.contains(address));
         let mut account = self.builder.build_account(id, &entry, before);
         self.external_addresses += entry.addresses.len().saturating_sub(account.addresses.len());

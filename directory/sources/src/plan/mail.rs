@@ -41,7 +41,8 @@ impl MailResolver<'_> {
             only: attrs.allowed_senders.as_deref().map(&mut find),
             never: find(&attrs.blocked_senders),
         };
-        // For a user's mailbox, the directory may list delegates whose access has been revoked.
+        // Only shared mailboxes take their delegates from the directory. For a user's mailbox, the
+        // directory may still list delegates whose access has been revoked.
         let delegates = match attrs.mailbox {
             MailboxType::Shared => find(&attrs.delegates),
             MailboxType::User | MailboxType::Linked => Vec::new(),

@@ -19,7 +19,8 @@ use crate::{
 #[derive(Clone, Copy, Default)]
 struct StrongestClaims {
     overall: AddressKind,
-    /// Disabled entries do not count here: the state machine gives their addresses to accounts that are in use.
+    /// The strongest claim of an entry that is in use. Disabled entries are excluded, because the
+    /// state machine gives their addresses to accounts that are in use.
     in_use: AddressKind,
 }
 
@@ -37,7 +38,8 @@ impl<'a> AddressPrecedence<'a> {
         found: &[EntryRef<'_>],
     ) -> Self {
         let mut claims: HashMap<_, StrongestClaims> = HashMap::new();
-        // Below the level of `SourceAttributes` there is nowhere to record an omitted address.
+        // Precedence is not applied until the cluster level supports `SourceAttributes`, because an
+        // omitted address could not be recorded.
         let found = if config.mail_attributes { found } else { &[] };
         for entry in found.iter().filter_map(|found| list.get(found.index)) {
             let in_use = source_state(&entry).is_in_use();
@@ -126,7 +128,8 @@ pub(super) fn unread_competitors(
     if !others().any(|account| competes(&account)) {
         return Vec::new();
     }
-    // An account with a collision may be waiting for the address; the state machine would give it the address once it is free.
+    // Accounts with a collision are read too. Such an account may be waiting for the address, and
+    // the state machine would assign the address to it once it is free.
     others()
         .filter(|account| previous.collisions.contains_key(&account.id) || competes(account))
         .filter_map(|account| match account.origin {

@@ -371,8 +371,8 @@ impl SyncState {
             self.needs_full_sync = false;
             self.failover_at.take_if(|since| since.elapsed() >= MAX_REPLICATION_LAG);
         }
-        // This flag is cleared only after the write, because unwritten changes must be detected
-        // again.
+        // `needs_listing` is cleared only after the changes have been written, so that the next
+        // sync detects them again if the write fails.
         self.needs_listing =
             matches!(mode, SyncMode::Incremental { listing: false, .. }) || self.has_refetches();
         if had_pending_removals && self.withheld.is_none() {
@@ -405,7 +405,8 @@ async fn read_entries(
             let mut listing =
                 listing::list_and_compare(reader, known, &state.ignored, selective).await?;
             state.listing_duration = started.elapsed();
-            // The incremental query has already returned most of the new entries.
+            // Do not fetch the entries that the incremental query has already returned, which
+            // include most of the new ones.
             let changed_keys: HashSet<Vec<u8>> =
                 entries.mapped.iter().map(|entry| entry.key).collect();
             listing.to_fetch.retain(|one| !changed_keys.contains(&one.key));

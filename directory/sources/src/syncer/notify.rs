@@ -21,7 +21,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Notifications that arrive within this time of each other trigger a single sync.
 const DEBOUNCE: Duration = Duration::from_millis(200);
 const MIN_SYNC_DELAY: Duration = Duration::from_millis(500);
-/// The maximum delay between syncs, reached when notifications concern no mapped account.
+/// The maximum delay between syncs that notifications trigger. The delay grows to this value while
+/// those syncs change no account.
 const MAX_SYNC_DELAY: Duration = Duration::from_secs(30);
 /// The connection is replaced after this time, because a dead peer would otherwise go unnoticed
 /// indefinitely.

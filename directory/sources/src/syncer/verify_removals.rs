@@ -10,14 +10,15 @@ use crate::{SourceError, options::EffectiveOptions, reader::SourceReader};
 
 /// The maximum number of accounts to verify. More removals need the administrator's confirmation.
 const MAX_VERIFIED: usize = 1_000;
-/// The number of existing accounts that are looked up as a control. A server that does not find
-/// them all is not trusted.
+/// The number of accounts that are known to exist and are looked up as a control sample. A server
+/// that does not find them all is not trusted to verify deletions.
 const CONTROL_SAMPLE_SIZE: usize = 50;
 
 impl SyncerInner {
     /// Returns the `missing` accounts that have certainly been deleted. The lookup ignores the
-    /// search base and the filter, so a mistake in either removes nobody. A server that has lost
-    /// data, or may not show it, also fails on the control sample.
+    /// search base and the filter, so a mistake in either removes no account. A server that has
+    /// lost entries, or hides them from the bind account, also fails to find the control sample and
+    /// verifies nothing.
     pub(super) async fn verify_deleted(
         &self,
         spec: &SourceSpec,

@@ -1,5 +1,5 @@
-//! Routes mail for leavers, which is kept, forwarded or rejected, and for users whose source
-//! forwards their mail.
+//! Routes mail for leavers (disabled or expired users), which is kept, forwarded or rejected, and
+//! for users whose source forwards their mail.
 //!
 //! A forward is expanded like an alias, so it can lead to another leaver. If a forward loops or
 //! yields no target, the forwarding user's mailbox keeps the mail. Mail is therefore never lost and
@@ -94,7 +94,8 @@ impl Resolver<'_> {
         let (Ok(policy), Ok(own)) =
             (index.leaver_policy(account.domain), index.leaver_mail(account.id))
         else {
-            // Unlike a forward or a rejection, delivery to the mailbox can be corrected afterwards.
+            // If the policy is unreadable, the mail goes to the mailbox. Unlike a forward or a
+            // rejection, that can be corrected afterwards.
             self.trace(account.name, "the leaver policy is unreadable; the mail is kept".into());
             return self.add(DeliveryTarget::Mailbox(account.id));
         };
@@ -131,7 +132,8 @@ impl Resolver<'_> {
             self.deliveries += 1;
             return true;
         }
-        // The forwards form a loop.
+        // Stop if this account's forward is already being followed, because the forwards then form
+        // a loop.
         if !self.active_forwards.insert(account.id) {
             return true;
         }

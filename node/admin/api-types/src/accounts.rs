@@ -109,8 +109,8 @@ const fn yes() -> bool {
 }
 
 impl AccountInput {
-    /// Returns the input that a request with only this name results in. Unlike `default`, it lists
-    /// the account in the address book.
+    /// Returns the input of a request that specifies only this name. Unlike `default`, it lists the
+    /// account in the address book.
     pub fn named(name: impl Into<String>) -> Self {
         Self { name: name.into(), published: yes(), ..Self::default() }
     }

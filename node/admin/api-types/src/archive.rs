@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-/// The mail that one store accepted in one month.
+/// An archive volume, which holds the mail that one store accepted in one month.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct ArchiveVolume {
     /// The volume ID, as it appears in the audit log.
@@ -24,9 +24,10 @@ pub struct ArchiveVolume {
     pub bytes: u64,
     /// The number of messages erased by retention.
     pub erased: u64,
-    /// The latest seal.
+    /// The latest seal: a hash of all records so far, which you can store elsewhere to detect later
+    /// tampering.
     pub seal: Option<Seal>,
-    /// The problem that was found when the volume was due to be sealed.
+    /// The problem that verification found when the volume was due to be sealed, if any.
     pub problem: String,
 }
 
@@ -37,7 +38,7 @@ pub struct HoldView {
     pub id: Uuid,
     /// The address whose mail is held; null for all mail.
     pub address: Option<String>,
-    /// Whether the hold also covers a mailbox.
+    /// Whether the hold also protects mail in mailboxes, in addition to the archive.
     pub mailbox: bool,
     /// The start of the period covered, in milliseconds since the Unix epoch.
     pub since: Option<u64>,
@@ -133,6 +134,7 @@ pub struct ArchiveSearchResults {
     pub items: Vec<ArchivedMessage>,
     /// Where the next page begins.
     pub next: Option<String>,
-    /// The number of records that were skipped because they have been altered.
+    /// The number of archive records that were skipped because they have been altered since they
+    /// were written.
     pub damaged: u32,
 }

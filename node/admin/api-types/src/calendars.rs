@@ -120,6 +120,7 @@ pub struct CalendarImport {
     pub refused: usize,
     /// The reasons for the first 20 rejections.
     pub reasons: Vec<NotImported>,
-    /// The number of entries that remained when time ran out. Import the file again to continue.
+    /// The number of entries that were not processed before the time limit. Import the file again
+    /// to continue.
     pub left: usize,
 }

@@ -119,7 +119,8 @@ pub enum ClusterNodeState {
     /// The node is in service.
     #[default]
     Active,
-    /// The node is being drained. It then leaves, or stays without mailboxes.
+    /// The node is handing over its data and roles. It then leaves the cluster, or stays a member
+    /// without mailboxes.
     Draining,
     /// The node was removed and is rejected permanently.
     Removed,
@@ -155,7 +156,7 @@ pub struct ClusterStore {
     pub replicas: Vec<ClusterReplica>,
     /// The number of mailboxes.
     pub mailboxes: u64,
-    /// Size in bytes, bodies included.
+    /// The size of the store in bytes, including message bodies.
     pub bytes: u64,
     /// Whether a quorum of the voters is responding, so that the store accepts mail and changes.
     pub quorum: bool,
@@ -181,7 +182,8 @@ pub struct ClusterReplica {
     pub complete: bool,
     /// The number of message bodies that the replica has yet to receive.
     pub missing_bodies: Option<u64>,
-    /// The seeding progress in percent; null if the replica is not being seeded.
+    /// The progress of the initial copy (seeding) in percent; null if the replica is not being
+    /// seeded.
     pub progress: Option<f64>,
 }
 
@@ -207,16 +209,17 @@ pub struct AuthorityView {
     pub waiting_for: Vec<u64>,
 }
 
-/// A new invite, shown once.
+/// A new invite for a node to join the cluster. Its code is shown only once.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct NewInvite {
     /// The invite ID, for revoking it.
     pub id: Uuid,
-    /// The code. Anyone who has it can join one node until it expires.
+    /// The invite code. Anyone who has it can add one node to the cluster until the invite expires.
     pub code: String,
     /// The expiry time.
     pub expires: u64,
-    /// The addresses in the code. The new node must be able to reach one of them.
+    /// The cluster addresses that the code contains. The new node must be able to reach one of
+    /// them.
     pub addresses: Vec<String>,
 }
 
@@ -343,7 +346,7 @@ pub enum ClusterOrder {
         #[serde(default)]
         force: bool,
     },
-    /// Makes the responding node hand over everything and leave.
+    /// Makes the responding node hand over its data and roles to other nodes and leave the cluster.
     Leave,
     /// Creates an invite for a replacement node, which takes over the stores and votes of the dead
     /// node. The dead node is removed.
@@ -365,12 +368,12 @@ pub enum ClusterOrder {
         #[serde(default)]
         finish: bool,
     },
-    /// Makes a learner the only voter of a store that has lost its quorum. Data that only the lost
-    /// replica had is lost.
+    /// Makes a non-voting replica (learner) the only voter of a store that has lost its quorum.
+    /// Data that only the lost replica had is lost.
     Promote {
         /// The store.
         store: u64,
-        /// The node of the learner.
+        /// The node that holds the non-voting replica.
         node: u64,
     },
     /// Recovers after the directory or some stores have permanently lost their quorum. The lost
@@ -394,8 +397,8 @@ pub enum ClusterOrder {
         /// The move ID.
         id: Uuid,
     },
-    /// Moves leadership, replicas and the mailboxes of its stores away from a node. The node stays
-    /// a member.
+    /// Drains a node by moving its leader roles, its replicas and the mailboxes in its stores to
+    /// other nodes. The node stays a member.
     Drain {
         /// The node ID.
         node: u64,
@@ -416,7 +419,7 @@ pub enum ClusterOrder {
     Transfer {
         /// The store.
         store: u64,
-        /// The node.
+        /// The node that becomes the leader.
         node: u64,
     },
 }
@@ -490,7 +493,7 @@ pub struct InviteInput {
     pub minutes: Option<u32>,
 }
 
-/// The node to admit.
+/// The approval of a node that is waiting to join.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AdmitInput {
@@ -504,7 +507,7 @@ pub struct AdmitInput {
 pub struct OrderInput {
     /// The command to run.
     pub order: ClusterOrder,
-    /// Returns the plan without carrying it out.
+    /// Whether to return the plan without carrying it out.
     #[serde(default)]
     pub dry_run: bool,
 }

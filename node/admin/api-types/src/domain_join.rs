@@ -20,8 +20,8 @@ pub struct DirectoryLocation {
     /// The TLS mode.
     #[serde(default)]
     pub tls: TlsName,
-    /// The certificates to trust (PEM): CA certificates, or exactly those that the controllers
-    /// present. If empty, the system's CAs are used.
+    /// The certificates to trust, in PEM format: either CA certificates or the controllers' own
+    /// certificates. If empty, the system's CAs are used.
     #[serde(default)]
     pub ca: String,
 }
@@ -82,7 +82,7 @@ pub struct JoinInput {
     /// default container is used.
     #[serde(default)]
     pub ou: String,
-    /// Host names that clients use besides those of the nodes.
+    /// Host names by which clients reach the cluster, in addition to the nodes' own names.
     #[serde(default)]
     pub names: Vec<String>,
     /// Whether an existing account with this name may be taken over. Its password is then reset.
@@ -124,11 +124,11 @@ pub struct MembershipView {
     pub dn: String,
     /// The host names for which Kerberos tickets are accepted.
     pub hosts: Vec<String>,
-    /// The entries of `hosts` that are not nodes.
+    /// The entries of `hosts` that are not the host names of nodes.
     pub names: Vec<String>,
     /// The service principal names that could not be registered because of insufficient rights.
     pub missing: Vec<String>,
-    /// Version of the key.
+    /// The current Kerberos key version number.
     pub key_version: u32,
     /// When the account's password was set, in milliseconds since the Unix epoch.
     pub password_set: u64,
@@ -175,8 +175,8 @@ pub struct LeaveInput {
     /// directory.
     #[serde(default)]
     pub by: Option<AdministratorInput>,
-    /// Disables the source but keeps it, and leaves its accounts unchanged. Otherwise the accounts
-    /// are disabled and keep their mail.
+    /// Whether to keep the source, disabled, and leave its accounts unchanged. Otherwise the
+    /// accounts are disabled and keep their mail.
     #[serde(default)]
     pub keep_source: bool,
 }
@@ -186,7 +186,8 @@ pub struct LeaveInput {
 pub struct NamesInput {
     #[serde(flatten)]
     pub by: AdministratorInput,
-    /// Host names that clients use besides those of the nodes. If omitted, they are unchanged.
+    /// Host names by which clients reach the cluster, in addition to the nodes' own names. If
+    /// omitted, they are unchanged.
     #[serde(default)]
     pub names: Option<Vec<String>>,
 }
@@ -228,7 +229,7 @@ pub struct FindingView {
 pub struct KeysInput {
     #[serde(flatten)]
     pub by: AdministratorInput,
-    /// Host names that clients use besides those of the nodes.
+    /// Host names by which clients reach the cluster, in addition to the nodes' own names.
     #[serde(default)]
     pub names: Vec<String>,
     /// Whether existing keys are replaced. Tickets for the previous keys are then rejected.

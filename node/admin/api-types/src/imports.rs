@@ -95,7 +95,7 @@ pub struct ImportReport {
     pub rows: Vec<ImportRow>,
 }
 
-/// A sample of a table decoded with one charset.
+/// A sample of the table as decoded with one candidate charset.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct TableReading {
     /// The charset.
@@ -111,8 +111,8 @@ pub struct TableText {
     pub text: String,
     /// The charset that was used.
     pub charset: String,
-    /// If several charsets are equally likely, a sample for each, so that the administrator can
-    /// choose.
+    /// If several charsets are equally likely, this list has a sample for each, so that the
+    /// administrator can choose.
     pub doubt: Vec<TableReading>,
 }
 

@@ -3,11 +3,11 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// How mail for a leaver is handled.
+/// How mail is handled for a leaver, that is, a user who is disabled or has expired.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LeaverChoice {
-    /// The domain's policy applies. For a domain, this means `keep`.
+    /// The domain's policy applies. When set on a domain itself, this value means `keep`.
     #[default]
     Domain,
     /// Mail is still delivered to the mailbox.
@@ -21,7 +21,7 @@ pub enum LeaverChoice {
 /// How mail is handled for a user who is disabled or has expired.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct LeaverMailView {
-    /// The handling that is set at this level.
+    /// The handling that is set on this user or domain itself.
     pub mail: LeaverChoice,
     /// The forwarding address; empty if mail is not forwarded.
     pub to: String,

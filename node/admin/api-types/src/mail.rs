@@ -11,11 +11,13 @@ pub struct DnsRecordView {
     pub name: String,
     /// The record type, such as `TXT`.
     pub kind: String,
-    /// The expected value; empty if only the owner of the address knows it.
+    /// The expected value; empty if the server cannot determine it, as for a host's public IP
+    /// address.
     pub value: String,
     /// The values found in DNS.
     pub found: Vec<String>,
-    /// `right`, `missing`, `wrong`, or `unknown` where no name server answers.
+    /// The result of the check: `right`, `missing`, `wrong`, or `unknown` if no name server
+    /// responded.
     pub state: String,
     /// Whether the record is required for mail to work or to be trusted by other servers.
     pub needed: bool,
@@ -41,13 +43,13 @@ pub struct MessageReason {
 pub struct MessageEvent {
     /// The host name of the node on which the event occurred.
     pub node: String,
-    /// The message's id in the logs, the same from acceptance to sending.
+    /// The message's ID in the logs, which stays the same from acceptance to delivery.
     pub id: String,
     /// The time of the event, in milliseconds since the Unix epoch.
     pub at: u64,
-    /// The event: `accepted`, `refused` or `postponed` on receipt; `sorted` or `discarded` by a
-    /// mailbox's rules; then `delivered`, `sent`, `deferred` or `failed`; or `corrected` by an
-    /// administrator.
+    /// The event type. On receipt it is `accepted`, `refused` or `postponed`. A mailbox's rules
+    /// produce `sorted` or `discarded`. Delivery produces `delivered`, `sent`, `deferred` or
+    /// `failed`. An administrator's spam correction is `corrected`.
     pub what: String,
     /// The envelope sender; empty for the null sender.
     pub from: String,
@@ -111,8 +113,8 @@ pub struct MessageList {
 pub struct MailCount {
     /// Days since the Unix epoch.
     pub day: u64,
-    /// The event, such as `accepted` or `sent`, or `junk`. The events `refused`, `postponed` and
-    /// `junk` are also counted by cause, as in `refused:virus`.
+    /// The counted event, such as `accepted`, `sent` or `junk`. The events `refused`, `postponed`
+    /// and `junk` are also counted by cause, as in `refused:virus`.
     pub what: String,
     /// The number of messages.
     pub messages: u64,
@@ -120,7 +122,7 @@ pub struct MailCount {
     pub bytes: u64,
 }
 
-/// Totals from the reports of other servers.
+/// Totals from the DMARC and TLS reports that other servers have sent.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct MailReport {
@@ -186,8 +188,8 @@ pub struct LogLines {
 pub struct Correction {
     /// The reason why the filter was not trained; empty on success.
     pub problem: String,
-    /// The authenticated author address, which can be added to an allow list. It is empty if there
-    /// is none or an allow list would not have helped.
+    /// The authenticated author address, which can be added to an allow list. It is empty if the
+    /// author is not authenticated, or if an allow list would not have changed the classification.
     pub author: String,
     /// The recipients' domains, whose allow lists apply.
     pub domains: Vec<Uuid>,

@@ -117,9 +117,9 @@ pub struct EntryInput {
 /// Accounts to select or deselect.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct ChooseInput {
-    /// Login name, address, name, key or distinguished name of each.
+    /// The entries, each given by login name, address, name, key or distinguished name.
     pub entries: Vec<String>,
-    /// Deselects the accounts.
+    /// Whether to deselect the accounts instead of selecting them.
     #[serde(default)]
     pub remove: bool,
 }

@@ -19,8 +19,8 @@ pub struct MigrationList {
 pub struct MigrationInput {
     /// The migration settings.
     pub settings: MigrationSettings,
-    /// For each origin, the administrator's password or the secret of its storage location. `null`
-    /// keeps the stored value for the same address.
+    /// One secret for each source in `origins`: the administrator's password, or the secret of the
+    /// storage location. `null` keeps the secret that is stored for the same address.
     #[serde(default)]
     #[schema(value_type = Vec<Option<String>>)]
     pub passwords: Vec<Option<Zeroizing<String>>>,
@@ -83,7 +83,7 @@ pub struct MigrationUsersInput {
     pub short_names: bool,
 }
 
-/// A run to start.
+/// A migration run to start.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = MoversRun)]
@@ -94,7 +94,8 @@ pub struct MigrationRunInput {
     pub users: Option<Vec<Uuid>>,
 }
 
-/// The users to switch over. If neither `users` nor `domain` is given, all users are switched.
+/// The users whose mail delivery is switched from the old server to this one. If neither `users`
+/// nor `domain` is given, all users are switched.
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 #[schema(as = MoversSwitch)]
@@ -107,7 +108,7 @@ pub struct MigrationCutoverInput {
     pub back: bool,
 }
 
-/// An owner of files at a migration source.
+/// A person whose files were found at a migration source.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct FoundOwner {
     /// The name at the source.

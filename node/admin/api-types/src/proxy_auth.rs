@@ -17,8 +17,8 @@ pub struct ProxyView {
     pub networks: String,
     /// The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them.
     pub services: Vec<String>,
-    /// The users, and the groups whose members, the account may act as. If `domains` is also empty,
-    /// it may act as any user.
+    /// The users and groups whose identity the account may assume; a group stands for its members.
+    /// If this list and `domains` are both empty, the account may act as any user.
     pub accounts: Vec<Uuid>,
     /// The names of `accounts` in the same order; an empty string for a removed account.
     pub account_names: Vec<String>,
@@ -38,8 +38,9 @@ pub struct ProxyInput {
     /// The allowed services: `imap`, `pop3`, `smtp`, `ldap`. An empty list means all of them.
     #[serde(default)]
     pub services: Vec<String>,
-    /// The users, and the groups whose direct or nested members, the account may act as. If
-    /// `domains` is also empty, it may act as any user.
+    /// The users and groups whose identity the account may assume; a group stands for its direct
+    /// and nested members. If this list and `domains` are both empty, the account may act as any
+    /// user.
     #[serde(default)]
     pub accounts: Vec<Uuid>,
     /// The domains whose users the account may act as.

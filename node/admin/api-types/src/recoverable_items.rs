@@ -164,9 +164,10 @@ pub struct MailboxAuditEntryView {
     pub at: u64,
     /// The actor: an address, or the name of an automatic task.
     pub who: String,
-    /// `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty for the server.
+    /// The protocol that was used: `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty if the server
+    /// itself acted.
     pub protocol: String,
-    /// The name that the client reported, if any.
+    /// The name by which the client application identified itself, if any.
     pub program: String,
     /// The client's IP address.
     pub address: String,

@@ -94,7 +94,7 @@ pub struct RelayTestInput {
     /// tested.
     #[serde(default)]
     pub domain: Option<Uuid>,
-    /// An external address. No mail is sent to it.
+    /// The external recipient address to test with. No mail is sent to it.
     pub recipient: String,
 }
 

@@ -21,11 +21,12 @@ pub struct ResolutionView {
     pub steps: Vec<StepView>,
     /// The limit that ended the resolution, if one did.
     pub limit: Option<String>,
-    /// The addresses encountered that belonged to removed users with retained mailboxes.
+    /// The addresses found during the resolution that belonged to removed users whose mailboxes are
+    /// retained.
     pub removed_users: Vec<DeadTarget>,
 }
 
-/// One target.
+/// A final delivery target.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct TargetView {
     /// The primary address of the mailbox, or the external address.
@@ -34,7 +35,7 @@ pub struct TargetView {
     pub user: Option<Uuid>,
 }
 
-/// One step.
+/// One step in the resolution of an address.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct StepView {
     /// The address that was looked up.

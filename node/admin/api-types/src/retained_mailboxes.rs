@@ -12,8 +12,8 @@ use crate::users::MailboxTransferView;
 pub struct RetainedMailboxView {
     /// The ID of the removed user.
     pub id: Uuid,
-    /// The address of the removed user. If `removed` is null, this is inferred from the messages,
-    /// or else it is the ID.
+    /// The address of the removed user. If `removed` is null, the address is inferred from the
+    /// messages; if that fails, the field holds the ID.
     pub mail: String,
     /// The name within the domain; empty if it is not known.
     pub name: String,
@@ -21,7 +21,8 @@ pub struct RetainedMailboxView {
     pub display_name: String,
     /// The domain, if it is known.
     pub domain: Option<Uuid>,
-    /// When the user was removed, in milliseconds since the Unix epoch; missing for a mailbox that was found in a store.
+    /// When the user was removed, in milliseconds since the Unix epoch; missing for an orphaned
+    /// mailbox, which was found in a store without an account.
     pub removed: Option<u64>,
     /// The number of items; null while the store is not responding.
     pub messages: Option<u64>,

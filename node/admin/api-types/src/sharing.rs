@@ -43,14 +43,16 @@ impl From<AccessLevel> for ShareAccess {
     }
 }
 
-/// A user, group or room. In a share, it can also be all users of one domain or of all domains.
+/// A user, group or room. In a share, it can also stand for all users of one domain or of all
+/// domains.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct ColleagueView {
     /// The ID of the account or domain; the nil UUID for all domains.
     pub id: Uuid,
     /// The display name.
     pub name: String,
-    /// The address, the name if there is no address, `@domain` or `anyone`.
+    /// The account's address, or its name if it has no address. It is `@domain` for all users of a
+    /// domain, and `anyone` for all users.
     pub mail: String,
 }
 
@@ -101,7 +103,8 @@ pub struct MailFolderView {
 pub struct MailFolderList {
     /// The folders, sorted by name.
     pub items: Vec<MailFolderView>,
-    /// The shares that cover all folders of every kind, which use the folder ID 0.
+    /// The shares that cover the whole mailbox, including calendars and address books. They use the
+    /// folder ID 0.
     pub all: Vec<ShareView>,
     /// The owner's delegates, or the members of a shared mailbox.
     #[serde(rename = "deputies")]
@@ -116,7 +119,7 @@ pub struct MailFolderName {
     pub name: String,
 }
 
-/// A shared mailbox. It is updated and removed through the user with the same ID.
+/// A shared mailbox. To update or remove it, use the user operations with the same ID.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct SharedMailboxView {
     #[serde(flatten)]
@@ -149,7 +152,7 @@ pub struct SharedMailboxInput {
 /// The public folders of a domain.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct PublicFoldersView {
-    /// The ID of the user whose `folders` and `calendars` are the public folders; null until they
-    /// are set up.
+    /// The ID of the account that owns the public folders; null until they are set up. Use this ID
+    /// with the `folders` and `calendars` operations of users.
     pub mailbox: Option<Uuid>,
 }

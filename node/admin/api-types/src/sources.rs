@@ -10,13 +10,13 @@ use uuid::Uuid;
 pub struct SourcePreview {
     /// The domain controller that responded.
     pub controller: String,
-    /// Users that would be mapped.
+    /// The number of users that would be mapped.
     pub users: usize,
-    /// Groups.
+    /// The number of groups that would be mapped.
     pub groups: usize,
-    /// Contacts.
+    /// The number of contacts that would be mapped.
     pub contacts: usize,
-    /// Rooms and equipment.
+    /// The number of rooms and pieces of equipment that would be mapped.
     pub resources: usize,
     /// Other features that were recognised: shared mailboxes, hidden users and lists with sender
     /// restrictions.
@@ -67,9 +67,9 @@ pub struct SourceEntryPreview {
     pub login_names: Vec<String>,
     /// Kerberos principals.
     pub principals: Vec<String>,
-    /// Addresses besides the name.
+    /// The account's addresses in addition to `name@domain`.
     pub addresses: Vec<String>,
-    /// Direct members that a group lists.
+    /// The number of direct members that a group lists.
     pub members: usize,
     /// Warnings, one sentence each.
     pub warnings: Vec<String>,

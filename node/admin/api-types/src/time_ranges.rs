@@ -27,8 +27,9 @@ pub struct AllTimes {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TimesInput {
-    /// Comma-separated parts, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00` or
-    /// `2026-12-24 - 2027-01-01`. If both dates and other parts are given, one of each must match.
+    /// Comma-separated intervals, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00`
+    /// or `2026-12-24 - 2027-01-01`. If both date intervals and weekly intervals are given, a time
+    /// must fall within one of each kind.
     pub times: String,
     /// A description for administrators.
     #[serde(default)]

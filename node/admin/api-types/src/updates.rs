@@ -32,7 +32,7 @@ pub struct OfferedUpdate {
     pub problem: String,
 }
 
-/// Releases of one node.
+/// The installed releases and the update status of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeUpdate {
     /// The node ID.
@@ -43,7 +43,8 @@ pub struct NodeUpdate {
     pub appliance: bool,
     /// The running release or server version; empty if the node is not responding.
     pub running: String,
-    /// Whether the running release is still on trial.
+    /// Whether the running release is still on trial. The node returns to the previous release
+    /// unless the new one passes its health checks.
     pub on_trial: bool,
     /// The release that will be tried at the next start; empty if there is none.
     pub written: String,
@@ -53,7 +54,8 @@ pub struct NodeUpdate {
     pub last: String,
     /// The node's current update activity, or the reason why it failed; empty if the node is idle.
     pub work: String,
-    /// How to update the node if it is not an appliance, or why it reports nothing.
+    /// Instructions for updating the node if it is not an appliance, or the reason why the node
+    /// reports no status.
     pub note: String,
 }
 

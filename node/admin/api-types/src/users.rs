@@ -56,7 +56,8 @@ pub struct UserView {
     pub quota_items: Option<u64>,
     /// Whether the user can exchange mail only within the user's own domain.
     pub own_domain_only: bool,
-    /// Whether that restriction applies, either directly or through a group.
+    /// Whether the user is restricted to mail within the user's own domain, either directly or
+    /// through a group.
     pub effective_own_domain_only: bool,
     /// The maximum size in bytes of a message that the user sends. If null, the global limit
     /// applies.

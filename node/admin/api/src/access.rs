@@ -70,7 +70,8 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         (Permission::SearchArchive, Some(_)) => {
             drop(api::authorize_search(context, &caller, None)?)
         }
-        // The command line names a user, whose right the handler checks.
+        // The local command line has no account. It names a user in the request, and the handler
+        // checks that user's right to search.
         (Permission::SearchArchive, None) => {}
         _ => caller.require(permission)?,
     }

@@ -396,7 +396,8 @@ pub(super) fn guarded_changes(
     account: Account,
 ) -> Vec<Change> {
     let same = Change::IfUnchanged { account: before.id, changed: before.changed };
-    // Nodes that run an older version do not support this precondition.
+    // The precondition is omitted while the cluster has nodes whose older version does not support
+    // it.
     let guard = context.directory.supports_level(same.level()).then_some(same);
     guard.into_iter().chain([Change::PutAccount(Box::new(account))]).collect()
 }

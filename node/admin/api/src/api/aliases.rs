@@ -18,8 +18,8 @@ use crate::{
     problem::{Params, PathParams},
 };
 
-/// Returns `None` if the address belongs to an account or its domain is not visible to the
-/// caller.
+/// Describes a target address that belongs to no account. Returns `None` if an account has the
+/// address, or if its domain is not visible to the caller.
 pub(super) fn dead_target(
     former: &FormerAddresses<'_>,
     caller: &Caller,
@@ -99,7 +99,8 @@ pub(super) fn is_restricted_list_in_other_domain(
     caller: &Caller,
     address: &str,
 ) -> bool {
-    // Unreadable restrictions may belong to any domain.
+    // If the restrictions are unreadable, the list's domain is unknown, so every caller who is
+    // limited to one domain is refused.
     let Ok(closed) = context.directory.restricted_recipient(address, None) else {
         return caller.domain_scope().is_some();
     };

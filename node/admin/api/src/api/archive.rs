@@ -88,7 +88,8 @@ async fn list_volumes(
 pub(crate) struct VerifyParams {
     /// The `next` value of the previous response. Omit it for the first part.
     after: Option<u32>,
-    /// An externally stored seal that must still be valid: its record number, a colon and its hash.
+    /// A seal that you stored elsewhere, in the form `number:hash`. The volume must still match it,
+    /// which detects tampering since the seal was made.
     seal: Option<String>,
 }
 
@@ -138,8 +139,8 @@ async fn list_holds(State(context): State<Arc<HttpContext>>) -> Json<Vec<HoldVie
     Json(posthouse_archive::holds(&context.directory).into_iter().map(hold_view).collect())
 }
 
-/// Places a hold. Mail that it covers is not erased by archive retention, by retention policies or
-/// from recoverable items.
+/// Places a hold on mail. Mail under a hold is not erased when its archive retention ends, when a
+/// retention policy expires it, or when it expires from recoverable items.
 #[operation(POST "/archive/holds", Full, tag = "archive",
     responses((status = 201, body = HoldView)))]
 async fn place_hold(

@@ -104,7 +104,8 @@ async fn remove_backup_plan(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Requests a backup now. The backup has finished when the plan's `asked` field stops listing it.
+/// Requests an immediate backup. The backup has finished when it is no longer listed in the plan's
+/// `asked` field, which holds the pending requests.
 #[operation(POST "/backup-plans/{id}/runs", Full, tag = "backups",
     responses((status = 200, body = PlanView)))]
 async fn run_backup_plan(
@@ -127,7 +128,8 @@ async fn run_restore_test(
     Ok(Json(context.plans().request_job(caller.actor, id, BackupJob::RestoreTest).await?))
 }
 
-/// Makes this cluster the one that writes to the backup target, in place of the previous cluster.
+/// Takes over a backup target, so that this cluster writes to it in place of the cluster that used
+/// it before.
 #[operation(POST "/backup-plans/{id}/take-over", Full, tag = "backups",
     responses((status = 200, body = PlanView)))]
 async fn take_backup_plan_over(

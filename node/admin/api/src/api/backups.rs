@@ -76,7 +76,7 @@ async fn take_backup(
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
-        // Encrypted data does not compress.
+        // Compression is disabled, because encrypted data does not compress.
         (header::CONTENT_ENCODING, "identity".to_owned()),
     ];
     Ok((headers, Body::from_stream(chunks)).into_response())

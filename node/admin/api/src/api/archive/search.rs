@@ -22,12 +22,12 @@ use crate::{
     problem::{Params, PathParams},
 };
 
-/// The user whose right to search is used.
+/// The user on whose behalf the archive is searched.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct OnBehalfOf {
-    /// A user who has the right to search. This is only for a node's command line, which has no
-    /// such right of its own.
+    /// The user on whose behalf to search, who must have the right to search the archive. Only a
+    /// node's command line uses this parameter, because it has no such right of its own.
     by: Option<String>,
 }
 
@@ -35,9 +35,9 @@ pub(crate) struct OnBehalfOf {
 #[derive(Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ArchiveQuery {
-    /// Accepted from this time on, in milliseconds since the Unix epoch.
+    /// Matches mail accepted at or after this time, in milliseconds since the Unix epoch.
     since: Option<u64>,
-    /// Accepted before this time.
+    /// Matches mail accepted before this time.
     before: Option<u64>,
     /// Matches the envelope sender, the From header or the authenticated user.
     sender: Option<String>,
@@ -155,8 +155,8 @@ async fn take_archived(
     ))
 }
 
-/// Exports all results of a search, with envelopes and hashes. The audit log records the query
-/// first and the fingerprint at the end.
+/// Exports all results of a search, with envelopes and hashes. The audit log records the query when
+/// the export starts, and the export's fingerprint (the hash of its checksum file) when it ends.
 #[operation(GET "/archive/export", SearchArchive, tag = "archive",
     params(ArchiveQuery, OnBehalfOf),
     responses((status = 200, body = Vec<u8>, content_type = "application/zip")))]
