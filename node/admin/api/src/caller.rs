@@ -68,8 +68,8 @@ pub struct Caller {
     pub account: Option<Arc<Account>>,
     /// The name of the authentication mechanism.
     pub mechanism: String,
-    /// Whether the caller used an app password. Because it is stored on a device, it can neither
-    /// administer nor change anything.
+    /// Whether the caller used an app password. App passwords are stored on devices, so they grant
+    /// neither administrative rights nor write access to this API.
     pub(crate) uses_app_password: bool,
     /// Whether the session is on a private or a public computer.
     pub(crate) computer: DeviceKind,

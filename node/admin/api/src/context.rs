@@ -28,7 +28,7 @@ pub struct HttpContext {
     pub stores: Stores,
     /// Certificates of this node's listeners.
     pub tls: ServerTls,
-    /// Clock, disk, randomness.
+    /// The clock, the disk and the source of randomness.
     pub env: Environment,
     /// Host name of this node, as clients know it.
     pub host: String,
@@ -42,7 +42,7 @@ pub struct HttpContext {
     pub token: LocalToken,
     /// Synchronises external directories.
     pub sources: Arc<dyn SourceControl>,
-    /// Nodes, stores, invites, moves.
+    /// Administers the cluster: nodes, stores, invites and mailbox moves.
     pub cluster: Arc<dyn ClusterControl>,
     /// Appliance updates.
     pub updates: Arc<dyn UpdateControl>,

@@ -32,9 +32,10 @@ pub(crate) fn disk_full(context: &HttpContext) -> Option<&'static str> {
     })
 }
 
-/// Reports readiness. The reasons for a failure appear in the log and the status, and are returned
-/// to local clients. Remote clients learn only what they could find out by trying: which ports are
-/// closed, and that a single node rejects mail.
+/// Reports whether the node is ready. Local clients receive all reasons for a failure, which also
+/// appear in the log and the status. Remote clients learn only what they could observe anyway:
+/// which ports are closed, and that a single-node installation rejects mail because its disk is
+/// full.
 ///
 /// `?exclude=disk` skips the check for a full disk, for callers that test the software and not the
 /// capacity of its host.
@@ -82,8 +83,9 @@ async fn metrics(
     Ok((kind, (context.metrics)() + &health_metrics(&context)).into_response())
 }
 
-/// Renders the gauges for the health of the disk, the documents and the peers. They bypass the
-/// metrics recorder, which would keep the series of a removed node forever.
+/// Renders the gauges for a full disk, undecodable directory documents and the health of other
+/// nodes. These gauges bypass the metrics recorder, which would keep the time series of a removed
+/// node forever.
 fn health_metrics(context: &HttpContext) -> String {
     let own = u8::from(disk_full(context).is_some());
     let mut text = format!("# TYPE posthouse_disk_full gauge\nposthouse_disk_full {own}\n");

@@ -55,7 +55,8 @@ async fn authenticate(
     let (basic, request_headers) = (login::basic_credentials(request.headers()), request.headers());
     let is_browser = request_headers.contains_key("sec-fetch-site")
         || request_headers.contains_key(header::ORIGIN);
-    // Browsers attach cookies and passwords to requests that other sites trigger.
+    // Check the origin to prevent CSRF, because browsers attach cookies and cached Basic
+    // credentials even to requests that other sites trigger.
     if (is_browser || (basic.is_none() && session_token(request_headers).is_some()))
         && let Err(problem) =
             csrf::check_same_origin(request.method(), request.uri(), request_headers)

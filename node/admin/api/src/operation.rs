@@ -53,7 +53,8 @@ pub fn operations() -> &'static [&'static Operation] {
 }
 
 impl Operation {
-    /// Returns the operation that the router matched, or `None` if the path lacks this method.
+    /// Returns the operation for a method and the path that the router matched, or `None` if the
+    /// path does not support the method.
     pub(crate) fn find(method: &Method, matched_path: &str) -> Option<&'static Self> {
         let path = matched_path.strip_prefix(API_PREFIX)?;
         let method = if method == Method::HEAD { "GET" } else { method.as_str() };

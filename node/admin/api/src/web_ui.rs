@@ -13,14 +13,14 @@ use posthouse_http::{Peer, WebUi, headers, with_request_limits, with_response_la
 
 use crate::{Caller, HttpContext, Problem, api::BootstrapData, problem};
 
-/// Wraps an API with the set-up UI, the security headers and the limits. A path that the API does
-/// not know serves a static file, or else the start page, which routes on the client.
+/// Wraps an API with the set-up UI, the security headers and the request limits. Requests outside
+/// the API receive a static file or else the start page, which does its own routing in the browser.
 pub fn with_web_ui(api: Router, ui: &'static WebUi) -> Router {
     with_common_layers(api, ui, None)
 }
 
-/// Works like [`with_web_ui`]. With a context, the node is configured and serves both the admin
-/// console and webmail.
+/// Works like [`with_web_ui`], but serves the admin console and webmail instead of the set-up UI if
+/// `context` is given, which means that the node is configured.
 pub(crate) fn with_common_layers(
     api: Router,
     ui: &'static WebUi,

@@ -24,8 +24,8 @@ const ERROR_FILE: &str = "encryption-problem";
 /// The TPM may be briefly busy, so unlocking is retried.
 const TPM_ATTEMPTS: u32 = 3;
 const TPM_RETRY_DELAY: Duration = Duration::from_secs(1);
-/// How long a release on trial waits for a recovery key. The release itself may be the reason why
-/// the TPM cannot be used.
+/// The timeout of the recovery key prompt during the trial boot of a new release. The prompt must
+/// not block a rollback, because the new release may be the reason why the TPM cannot be used.
 const TRIAL_PROMPT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Returns the device of the data partition if it is encrypted.

@@ -1,5 +1,5 @@
-//! The firewall, which opens exactly the ports that the node listens on. Both are derived from the
-//! same configuration.
+//! The firewall, which opens exactly the ports that the node listens on. The rules and the node's
+//! listeners are both derived from `node.toml`.
 
 use std::{
     collections::BTreeSet,
@@ -14,8 +14,8 @@ use posthouse_datadir::NodeConfig;
 
 /// Applies the rules atomically.
 pub(super) fn apply(data: &Path) -> Result<()> {
-    // An unreadable file makes the node stop with an error. The defaults still admit the web
-    // set-up.
+    // If `node.toml` is unreadable, the node itself stops with an error. The firewall then uses the
+    // default ports, which include that of the web set-up.
     let config = super::node_config(data).unwrap_or_default();
     let mut nft = Command::new("nft").args(["-f", "-"]).stdin(Stdio::piped()).spawn()?;
     let mut input = nft.stdin.take().context("nft takes no rules")?;

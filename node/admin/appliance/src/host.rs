@@ -64,7 +64,8 @@ fn replace_files(folder: &Path, files: &[(String, String)]) -> Result<()> {
 
 /// Returns the names and contents of the files for systemd-networkd.
 fn networkd_files(network: &NetworkSettings) -> Vec<(String, String)> {
-    // A VLAN interface shares the MAC address of its parent, but has a different type.
+    // Match on `Type=ether` as well as the MAC address, because a VLAN interface shares the MAC
+    // address of its parent.
     let chosen = match network.interface.as_str() {
         "" => "Type=ether".to_owned(),
         address if address.contains(':') => format!("Type=ether\nMACAddress={address}"),

@@ -93,7 +93,8 @@ pub(super) fn install(disk: &Disk, on_progress: &mut dyn FnMut(&str)) -> Result<
     let running = update::running_version().context("this machine does not run the appliance")?;
     let fact = |name| system::boot_info(name).context("it is not known what was started");
     let (own, slot) = (fact("disk")?, fact("slot")?);
-    // On an installation medium, the BIOS boot code is in a file.
+    // On an installation medium, the BIOS boot code is copied from a file instead of from the boot
+    // disk.
     let head = system::boot_info("medium").map(|folder| Path::new(&folder).join("bios.img"));
     let tree = VerityTree::from_cmdline()?;
     let target = format!("/dev/{}", disk.name);

@@ -33,7 +33,7 @@ const LABELS: [&str; 1] = ["POSTHOUSE"];
 /// The labels of cloud-init's NoCloud data source, and its user data file.
 const NO_CLOUD_LABELS: [&str; 2] = ["cidata", "CIDATA"];
 const USER_DATA: &str = "user-data";
-/// The time that a volume may take to appear.
+/// The delay before a second scan for volumes, which may be slow to appear during boot.
 const VOLUME_SETTLE_DELAY: Duration = Duration::from_secs(2);
 
 struct AnswersSource {
@@ -57,7 +57,8 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     if validated.machine.as_ref().is_some_and(|machine| machine.encrypt)
         && encryption::device().is_none()
     {
-        // The file stays in place and is imported at the next boot.
+        // Encrypting the disk requires a reboot, so the answers file is left in place and imported
+        // at the next boot.
         encryption::enable().with_context(named)?;
         println!("the disk is encrypted first: the machine starts again");
         return Ok(None);
@@ -70,8 +71,9 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     Ok(Some(source))
 }
 
-/// Returns the first answers file other than the one already imported. The node has already
-/// reported any errors in that one, and it may still be present, as a hypervisor credential is.
+/// Returns the first answers file whose hash differs from `applied_hash`. The file that was already
+/// imported may still be present, as a hypervisor credential always is, and the node has already
+/// reported any errors in it.
 fn find(applied_hash: &str) -> Option<AnswersSource> {
     let fresh = |found: &AnswersSource| content_hash(&found.text) != applied_hash;
     let first = from_credential().filter(fresh).or_else(|| from_volumes().filter(fresh));
@@ -148,7 +150,8 @@ fn from_user_data(text: &str) -> Option<String> {
                 .take_while(|line| line.trim().is_empty() || line.starts_with([' ', '\t']))
                 .map(str::trim_start)
                 .collect();
-            // Leading blank lines preserve the line numbers in error messages.
+            // Pad the block with leading blank lines, so that line numbers in error messages match
+            // the user data.
             Some("\n".repeat(before) + &block.join("\n"))
         }
         _ => None,
@@ -197,7 +200,8 @@ fn apply(data: &Path, answers: ValidatedAnswers) -> Result<()> {
     if let Some(machine) = answers.machine {
         machine.save()?;
         if !machine.ports.is_empty() {
-            // The command runs as the owner of the data directory.
+            // Change the ports through `posthouse ports`, which runs as the owner of the data
+            // directory.
             let folder = data.to_str().context("the data folder has a strange name")?;
             let ports: Vec<&str> = machine.ports.iter().map(String::as_str).collect();
             system::run(SERVER_BINARY, &[&["ports", "--data", folder], &ports[..]].concat())?;
@@ -250,7 +254,8 @@ pub(super) fn redact_values(message: &str) -> String {
     }
 }
 
-/// Returns the users whose passwords would be generated and never shown to anyone.
+/// Returns the answers file keys of the users who have no password. Their passwords would be
+/// generated and never shown to anyone.
 fn users_without_password(answers: &Answers) -> impl Iterator<Item = String> {
     let users = answers.users.iter().enumerate();
     let users = users.map(|(position, user)| (format!("users[{position}]"), user));

@@ -136,7 +136,8 @@ fn wait_for_output(mut child: Child, deadline: Instant) -> Option<String> {
     while let Ok(None) = child.try_wait() {
         if Instant::now() >= deadline {
             let _ = child.kill();
-            // The process may stay blocked in the kernel until the device responds.
+            // Reap the process in a background thread, because it may stay blocked in the kernel
+            // until the device responds.
             std::thread::spawn(move || child.wait());
             return None;
         }
@@ -191,7 +192,7 @@ impl MountedVolume {
         let folder = Path::new(super::RUNTIME_DIR).join("volume");
         std::fs::create_dir_all(&folder).ok()?;
         let target = folder.to_str()?;
-        // An interrupted console may have left a volume mounted.
+        // Unmount any volume that an interrupted console has left mounted here.
         let _ = run("umount", &[target]);
         run("mount", &["-o", "ro,nosuid,nodev,noexec", device, target]).ok()?;
         Some(Self { folder, device: device.to_owned() })

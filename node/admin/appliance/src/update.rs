@@ -1,5 +1,6 @@
-//! A/B updates. A signed release is written to the inactive slot, booted on trial, and kept only if
-//! it passes the health checks.
+//! A/B updates. A signed release is written to the inactive one of two system partitions (slots)
+//! and booted on trial: it is kept only if it passes the health checks, and is otherwise rolled
+//! back.
 
 mod boot;
 mod bundle;
@@ -47,7 +48,7 @@ pub enum UpdateCommand {
     Status,
     /// Roll back to the other release and reboot.
     Revert,
-    /// Run the health checks for the running release, if it is on trial.
+    /// Run the health checks for a newly installed release, and then confirm it or roll it back.
     #[command(hide = true)]
     Trial,
     /// Handle one request from the node on stdin and stdout.
@@ -162,7 +163,9 @@ pub(super) fn revert(data: &Path) -> Result<String> {
     let boot = BootPartition::system();
     let other = boot.fallback(&running);
     let other = other.context("there is no other release on this machine that was ever good")?;
-    // Unreadable node data does not block the rollback, because it is a typical reason for one.
+    // Refuse the rollback if the other release does not support the cluster's feature level. If the
+    // level cannot be read, allow it, because unreadable node data is a typical reason for a
+    // rollback.
     let agreed = DataDirectory::existing(data)
         .ok()
         .and_then(|layout| posthouse_directory::read_cluster_level(&layout.domain()).ok());

@@ -1,5 +1,5 @@
 //! The arguments and commands that all kinds of accounts share: `list`, `set` and `remove`. `set`
-//! works on JSON, because the user names the fields.
+//! edits untyped JSON, because the field names come from the command line.
 
 use anyhow::{Context, Result, bail};
 use clap::Args;

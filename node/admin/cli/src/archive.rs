@@ -125,15 +125,16 @@ pub enum ArchiveCommand {
     },
     #[command(flatten)]
     Search(search::SearchCommand),
-    /// List the volumes. With --json, the output includes their seals, which you can store
-    /// elsewhere.
+    /// List the archive volumes. With --json, the output includes each volume's seal (the hash of
+    /// its newest record), which you can store elsewhere to detect later tampering.
     Volumes,
     /// Verify that nothing in the archive, or in an export, was modified or removed.
     Verify {
-        /// An export file. If a node runs on this machine, the fingerprint is looked up in its
-        /// audit log.
+        /// An export file to verify instead of the archive. If a node runs on this machine, the
+        /// file's fingerprint is also looked up in the audit log.
         export: Option<PathBuf>,
-        /// Earlier output of `posthouse archive volumes --json`, whose seals must still be valid.
+        /// A file with saved output of `posthouse archive volumes --json`. Each volume must still
+        /// match the seal (hash) recorded in it.
         #[arg(long, conflicts_with = "export")]
         against: Option<PathBuf>,
     },

@@ -29,7 +29,8 @@ use super::{
     format_utc,
 };
 
-// The binary flattens these into `posthouse backup`, where a doc comment would become its help text.
+// This is not a doc comment, because the binary flattens these subcommands into `posthouse backup`,
+// and clap would use a doc comment as that command's help text.
 #[derive(Debug, Subcommand)]
 pub enum BackupApiCommand {
     /// Manage backup plans: target, schedule and retention.
@@ -46,7 +47,7 @@ pub enum BackupApiCommand {
         #[command(flatten)]
         place: RepositoryArguments,
     },
-    /// Run a restore test on the newest restore point, comparing counts and hashes.
+    /// Test that the newest restore point can be restored, by comparing item counts and hashes.
     #[command(name = "rehearse")]
     TestRestore(PlanSelector),
     #[command(flatten)]
@@ -90,7 +91,8 @@ pub struct RepositoryArguments {
 }
 
 impl RepositoryArguments {
-    /// Returns the arguments for a backup file that has the same passphrase option.
+    /// Returns the arguments for reading the backup file `file` with the same `--passphrase-file`
+    /// option.
     pub fn for_file(self, file: PathBuf) -> BackupFileArguments {
         BackupFileArguments { file, passphrase_file: self.passphrase_file }
     }

@@ -33,7 +33,8 @@ impl<T> Deref for ApiResponse<T> {
     }
 }
 
-/// The methods that return a [`Value`] are for responses that are only printed.
+/// Use the methods that return an untyped [`Value`] only for responses that are printed without
+/// being inspected.
 impl CliSession {
     pub(super) async fn get(&self, path: &str) -> Result<Value> {
         self.client.call(Method::GET, path, None).await

@@ -79,8 +79,8 @@ Examples:
         #[command(flatten)]
         confirm: ConfirmOptions,
     },
-    /// Create an invite code for a node that replaces a failed node and takes over its stores and
-    /// votes.
+    /// Create an invite code for a replacement node, which takes over the stores and the voting
+    /// role of a failed node.
     #[command(after_help = "\
 Example:
   posthouse cluster replace n3
@@ -154,7 +154,7 @@ pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Re
 
 async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<()> {
     match command {
-        // `dispatch` handles this command.
+        // This arm is never reached, because `dispatch` handles the command itself.
         ClusterCommand::Recover(_) => Ok(()),
         ClusterCommand::Remove { node, force, confirm } => {
             let operation = ClusterOrder::Remove { node: session.node_id(&node).await?, force };

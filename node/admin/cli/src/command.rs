@@ -13,7 +13,8 @@ use crate::{
     selfcheck, settings, setup_notice, sharing, sources, status, stores, templates, users,
 };
 
-// The binary flattens these into its own commands, where a doc comment would become its help text.
+// This is not a doc comment, because the binary flattens these subcommands into its top-level
+// command, and clap would use a doc comment as that command's help text.
 #[derive(Debug, Subcommand)]
 pub enum ApiCommand {
     /// Show the status of the node.

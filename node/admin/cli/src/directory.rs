@@ -89,9 +89,10 @@ Examples:
         #[arg(long, short)]
         yes: bool,
     },
-    /// Create Kerberos service keys with the credentials of an Open Directory administrator. Hosts
-    /// that already have keys here keep them. For an Active Directory domain that was not joined,
-    /// create the keys of the user account that holds the service principal names.
+    /// Create Kerberos service keys. For Open Directory, give an administrator's credentials; hosts
+    /// that already have keys in this cluster keep them. For an Active Directory domain that was
+    /// not joined, give the credentials of the user account that holds the service principal names,
+    /// whose keys are then used.
     #[command(after_help = "\
 Examples:
   posthouse directory keys office --user diradmin

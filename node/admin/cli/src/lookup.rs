@@ -48,8 +48,8 @@ fn matching_ids(candidates: &[Candidate], name: &str) -> Vec<Uuid> {
     let has_name = |one: &&Candidate| {
         one.name == wanted || one.mail == wanted || format!("{}@{}", one.name, one.domain) == wanted
     };
-    // An address may belong to someone other than the user of that name, so address matches take
-    // precedence.
+    // `anna@domain` can be both the login name of one account and an address of another. The
+    // account that has the address takes precedence.
     let by_address: Vec<_> = candidates.iter().filter(has_address).map(|one| one.id).collect();
     if !by_address.is_empty() {
         return by_address;

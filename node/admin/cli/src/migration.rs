@@ -62,7 +62,7 @@ pub struct AddUsersArguments {
     /// Add all users of this domain.
     #[arg(long)]
     domain: Option<String>,
-    /// The source server identifies the users of --domain by name, without the domain.
+    /// With --domain: use the user name without the domain as the login name on the source server.
     #[arg(long, requires = "domain")]
     short_names: bool,
     /// Add all local users who were found in the file source.
@@ -119,7 +119,8 @@ pub enum MigrationCommand {
         name: String,
         /// Settings as field=value.
         fields: Vec<String>,
-        /// New sources or passwords. To change any of them, give all of them again.
+        /// New sources or passwords. To change one of them, specify all sources and passwords
+        /// again.
         #[command(flatten)]
         origins: Box<MigrationSources>,
     },

@@ -1,5 +1,5 @@
-//! `posthouse cluster recover`: recovers, in one operation, every group that lost its quorum with
-//! the lost nodes, and waits for completion.
+//! `posthouse cluster recover`: recovers, in one operation, every Raft group that has no quorum
+//! because nodes are permanently lost, and waits for completion.
 
 use std::{
     path::Path,

@@ -50,8 +50,8 @@ fn days(text: &str) -> Result<RetentionDays, String> {
 
 fn folder(text: &str) -> Result<(String, RetentionDays), String> {
     let (name, value) = text.rsplit_once('=').ok_or("write it as NAME=DAYS")?;
-    // The name is normalised as on the server, because an existing rule would otherwise not be
-    // found.
+    // Normalise the folder name as the server does, so that it matches the name in an existing
+    // rule.
     let mut levels: Vec<_> = name.trim().trim_matches('/').split('/').collect();
     if let Some(first) = levels.first_mut().filter(|first| first.eq_ignore_ascii_case("inbox")) {
         *first = "INBOX";

@@ -59,8 +59,8 @@ Examples:
         /// Name of the source.
         name: String,
     },
-    /// Confirm that more accounts than the removal threshold allows have left the directory, and
-    /// disable them.
+    /// Disable the accounts that have disappeared from the directory, even though their number
+    /// exceeds the source's removal threshold.
     ConfirmRemovals {
         /// Name of the source.
         name: String,
@@ -92,8 +92,8 @@ Example of a file:
         #[arg(long)]
         set: Option<PathBuf>,
     },
-    /// Map only selected accounts, and add these to the selection. Members of a selected group are
-    /// included.
+    /// Restrict a source to selected accounts, and add the given entries to the selection. Members
+    /// of a selected group are included.
     Choose {
         /// Name of the source.
         name: String,
@@ -151,7 +151,7 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
         SourceCommand::Preview { name, entry, mapping } => {
             let id = source_id(session, &name).await?;
             let mut body = json!(EntryInput { entry, mapping: None });
-            // The file is sent as it is, so that the node validates it.
+            // Send the mapping file as untyped JSON and leave its validation to the node.
             body["mapping"] = json!(mapping.as_deref().map(read_json_file).transpose()?);
             let found = session.post(&format!("sources/{id}/entry"), &body).await?;
             session.print_object(&found)

@@ -52,8 +52,8 @@ Examples:
         #[command(flatten)]
         confirm: ConfirmOptions,
     },
-    /// Move all mailboxes, replicas and leadership off a node. The node remains a member of the
-    /// cluster.
+    /// Drain a node by moving its mailboxes, replicas and leader roles to other nodes. The node
+    /// remains a member of the cluster.
     #[command(after_help = "Example:\n  posthouse store drain n3 --dry-run")]
     Drain {
         /// Node number or host name.
@@ -98,7 +98,8 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
         StoreCommand::Move { user, store, confirm } => {
             let account = match session.id("users", &user).await {
                 Ok(id) => id,
-                // Resources also have a mailbox, which holds their calendar.
+                // If no user has this name, try the resources, whose calendars are also stored in a
+                // mailbox.
                 Err(unknown) => session.id("resources", &user).await.map_err(|_| unknown)?,
             };
             let account = account.parse()?;

@@ -45,7 +45,8 @@ pub(super) async fn template(session: &CliSession, command: TemplateCommand) -> 
             session.print_rows(&templates.json, &templates.body, None, TEMPLATES)
         }
         TemplateCommand::Put { file } => {
-            // The file is not a `Template` yet, because it may give groups by name.
+            // Read the file as untyped JSON, because it may name groups, whereas a `Template` needs
+            // their ids.
             let mut body = read_json_file(&file)?;
             if let Some(groups) = body.get_mut("groups").and_then(Value::as_array_mut) {
                 for group in groups {

@@ -207,7 +207,8 @@ fn create_passwords_file(path: &Path) -> Result<File> {
 fn save_passwords(file: &mut File, rows: &mut [ImportRow]) -> Result<()> {
     for row in rows {
         if let Some(password) = row.password.take() {
-            // A generated password starts with a letter and needs no escaping.
+            // Only the name needs escaping against spreadsheet formulas, because a generated
+            // password starts with a letter.
             let name = escape_formulas(&row.name);
             writeln!(file, "{name};{password}")?;
         }
@@ -224,8 +225,9 @@ fn read(file: &Path) -> Result<Vec<u8>> {
     std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))
 }
 
-/// Returns the character encodings that the user must choose between. A script cannot choose, so
-/// the most common encoding, windows-1252, is accepted without confirmation in non-interactive use.
+/// Returns the candidate character encodings if the user must choose between them. In
+/// non-interactive use, a detected windows-1252 (the most common encoding) is accepted without
+/// confirmation.
 fn charset_candidates(found: &TableText, is_interactive: bool) -> &[TableReading] {
     if is_interactive || found.charset != "windows-1252" { &found.doubt } else { &[] }
 }

@@ -107,12 +107,13 @@ pub struct NodeConfig {
     /// name and the listening addresses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub advertise: Vec<String>,
-    /// The highest cluster level that this node advertises, as if it ran an older release. It is
-    /// used to test or hold back an update. The default is the highest level that the binary
+    /// The highest cluster feature level that this node advertises, as if it ran an older release.
+    /// It is used to test or hold back an update. The default is the highest level that the binary
     /// supports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_level: Option<u32>,
-    /// A level limit for a release on trial. It applies to one start and is never saved.
+    /// A limit on the cluster feature level while a new release is on trial, which keeps a rollback
+    /// possible. It applies to one start and is never saved.
     #[serde(skip)]
     pub trial_level: Option<u32>,
     /// The DNS server for MX lookups. The default is the system resolver.

@@ -80,7 +80,7 @@ async fn transfer(mut body: Incoming, chunks: mpsc::Sender<Bytes>) -> Result<()>
         let chunk = timeout(READ_TIMEOUT, http::next_chunk(&mut body)).await;
         let chunk = chunk.context("the server fell silent")?.context("the transfer broke off")?;
         let Some(data) = chunk else { return Ok(()) };
-        // The reader has been dropped.
+        // Sending fails only if the reader has been dropped, in which case the rest is not needed.
         if chunks.send(data).await.is_err() {
             return Ok(());
         }

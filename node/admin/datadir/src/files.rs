@@ -26,11 +26,12 @@ pub fn write_file(path: &Path, content: &[u8], private: bool) -> Result<()> {
     write().with_context(|| format!("{} cannot be written", path.display()))
 }
 
-/// The maximum number of bytes read from a file that the node controls.
+/// The maximum number of bytes that root reads from a file that the unprivileged node can write.
 pub const MAX_UNTRUSTED_BYTES: u64 = 1 << 20;
 
-/// Opens a regular file in a directory that the node controls. The node must not gain root's file
-/// access, so the open neither follows a symbolic link nor blocks on a FIFO.
+/// Opens a regular file, as root, in a directory that the unprivileged node can write to. The call
+/// neither follows a symbolic link nor blocks on a FIFO, so that the node cannot exploit root's
+/// file access.
 fn open_untrusted(path: &Path, write: bool) -> Result<fs::File> {
     let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
     let file = fs::OpenOptions::new()

@@ -14,12 +14,12 @@ const FORMAT_FILE: &str = "format.json";
 /// - 1: a single node (without this file).
 /// - 2: node links and multiple stores.
 /// - 3: documents in the directory.
-/// - 4: log records carry a proof.
+/// - 4: log records carry a mark derived from a secret, so that message data cannot forge them.
 const FORMAT_VERSION: u32 = 4;
-/// The oldest format whose releases can still use the data that this release writes. A failed
-/// update is rolled back, so this value must never exceed the previous release's
-/// [`FORMAT_VERSION`]. `posthouse update install` refuses an update that would break this rule by
-/// skipping a release.
+/// The oldest format version that a release must support to read the data that this release writes.
+/// This value must never exceed the previous release's [`FORMAT_VERSION`], because that release has
+/// to read the data after a rollback. `posthouse update install` refuses an update that would break
+/// this rule by skipping a release.
 pub const READABLE_SINCE: u32 = 4;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -60,7 +60,8 @@ pub fn check(data: &Path) -> Result<()> {
             stored.format
         );
     }
-    // A newer format marker is kept, because the newer release's data is still in the directory.
+    // Never lower the recorded format version, because the newer release's data is still in the
+    // directory.
     if stored.is_some_and(|stored| {
         stored.format > FORMAT_VERSION
             || stored.format == FORMAT_VERSION && stored.program == program

@@ -67,7 +67,7 @@ impl DataDirectory {
     pub fn unpacked(&self) -> PathBuf {
         self.data.join("unpacked")
     }
-    /// Returns the location of the directory database.
+    /// Returns the path of the directory database, which holds accounts, domains and settings.
     pub fn domain(&self) -> PathBuf {
         self.data.join("domain")
     }

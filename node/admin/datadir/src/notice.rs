@@ -63,8 +63,8 @@ impl SetupNotice {
     }
 }
 
-/// Publishes the reason why the node is not ready for the console, if there is one. `None` means
-/// that the node is ready.
+/// Tells the console, if there is one, why the node is not ready. `None` means that the node is
+/// ready.
 pub fn publish_not_ready(reason: Option<&str>) {
     let Some(folder) = std::env::var_os(NODE_RUNTIME_VARIABLE) else { return };
     let path = Path::new(&folder).join(NOT_READY_FILE);

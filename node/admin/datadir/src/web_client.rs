@@ -16,7 +16,7 @@ const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// The addresses to which requests may be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressPolicy {
-    /// Any address, for requests made by a user at the machine.
+    /// Any address, for URLs that are trusted, such as one entered on the command line.
     Any,
     /// Any address except loopback, link-local and unspecified ones.
     RemoteOnly,

@@ -119,13 +119,14 @@ impl Room<'_> {
             let other = RecurrenceSet::new(&other, self.zones);
             let taken = free_busy::merge(self.busy_periods(&other, span));
             let overlaps = |date: &&Instance<'_>| {
-                // Merged periods do not overlap, so their end times are sorted too.
+                // Merged periods do not overlap, so they are also sorted by end time, as the binary
+                // search requires.
                 let next = taken.partition_point(|busy| busy.to <= date.start);
                 taken.get(next).is_some_and(|busy| busy.from < date.end)
             };
             conflicts.extend(dates.iter().filter(overlaps).map(|date| (date.start, *date)));
-            // A bounded booking is compared up to its last instance, even against an unbounded
-            // request.
+            // An unbounded request is expanded only to the end of `span`. If the existing booking
+            // ends later than that, also check its remaining instances for conflicts.
             let last = other.bounds().map_or(i64::MIN, |(_, last)| last);
             if is_endless && (span.to..i64::MAX).contains(&last) {
                 for BusyPeriod { from, to, .. } in

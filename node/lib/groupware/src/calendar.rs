@@ -12,8 +12,9 @@ use crate::content_line::{Component, Property, prepare_for_edit};
 /// The maximum size of an object in bytes (`max-resource-size`). Invitations can carry whole
 /// documents as attachments.
 pub const MAX_SIZE: usize = 20 << 20;
-/// The maximum number of lines in an object. An object of [`MAX_SIZE`] with full-length lines has
-/// half as many. Parsing a short line costs a hundred times its size.
+/// The maximum number of lines in an object, which is twice the number of full-length lines that
+/// fit in [`MAX_SIZE`]. The size limit alone is not enough, because parsing a short line costs a
+/// hundred times its size.
 const MAX_LINES: usize = 500_000;
 /// The maximum number of list and parameter separators in an object, for the same reason as
 /// [`MAX_LINES`].
@@ -151,7 +152,8 @@ impl<'a> Calendar<'a> {
         }
     }
 
-    /// Returns a copy whose lines can be edited safely.
+    /// Returns a copy in which lines can be inserted without changing how existing lines are
+    /// unfolded; see [`prepare_for_edit`].
     pub(crate) fn editable(&self) -> Self {
         let mut tree = self.tree.clone();
         prepare_for_edit(&mut tree);

@@ -22,7 +22,7 @@ pub struct Component<'c>(pub(crate) &'c IcalCst<'c>);
 pub struct Property<'c>(pub(crate) &'c IcalLine<'c>);
 
 impl<'c> Component<'c> {
-    /// Returns a copy that can be edited safely.
+    /// Returns a copy that is prepared for editing; see [`prepare_for_edit`].
     pub(crate) fn to_editable(self) -> IcalCst<'c> {
         editable_copy(self.0)
     }
@@ -194,7 +194,7 @@ pub(crate) fn fold_lines(lines: &[String]) -> String {
     out
 }
 
-/// Returns a copy that can be edited safely.
+/// Returns a copy that is prepared for editing; see [`prepare_for_edit`].
 pub(crate) fn editable_copy<'c>(tree: &IcalCst<'c>) -> IcalCst<'c> {
     let mut tree = tree.clone();
     prepare_for_edit(&mut tree);

@@ -133,7 +133,8 @@ impl<'c> TimeReader<'c> {
         Self { zones, definitions: definitions.collect(), resolved: RefCell::default() }
     }
 
-    /// Returns the time base for those values of a property that are not in UTC.
+    /// Returns the time base that a property's TZID parameter selects. It applies to those values
+    /// of the property that are not in UTC.
     fn time_base(&self, property: Property<'_>) -> TimeBase {
         let Some(name) = property.parameter("TZID") else { return TimeBase::Floating };
         let name = name.trim();

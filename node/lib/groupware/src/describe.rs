@@ -76,8 +76,8 @@ pub(crate) fn format_schedule(
     let Some((start, all_day)) = timing.start else { return String::new() };
     let clock = reader.time(item, "DTSTART").map_or(TimeBase::Utc, |start| start.base);
     let (clock, zone_name) = match &clock {
-        // Client-specific zone names and UTC are not useful to readers, so the default zone is
-        // shown instead.
+        // Show the event's own time zone only if it is a known one. Client-specific zone names and
+        // UTC are not useful to readers, so the default zone is shown instead.
         TimeBase::Zone(zone) if zones.by_name(zone.name()).is_some() => {
             (clock.clone(), zone.display_name())
         }
@@ -120,7 +120,8 @@ fn format_rule(rule: &IcalRecurRule) -> String {
     let positions: Vec<String> =
         rule.by_set_pos.iter().take(7).map(|position| format_ordinal(*position)).collect();
     if !days.is_empty() && !positions.is_empty() {
-        // Outlook expresses "the last working day" in this way.
+        // Outlook encodes "the last working day" as BYDAY with all five weekdays plus BYSETPOS, so
+        // such a list is described as "working day".
         let is_weekend = |day: &String| ["Saturday", "Sunday"].contains(&&**day);
         let which = match days.iter().filter(|day| is_weekend(day)).count() {
             0 if days.len() == 5 => "working day".to_owned(),

@@ -127,8 +127,9 @@ fn limit_recurrence_set(
 /// The properties that define or identify recurrence instances.
 const RECURRENCE_PROPERTIES: [&str; 5] = ["RRULE", "RDATE", "EXDATE", "EXRULE", "RECURRENCE-ID"];
 
-/// Returns the selected content that all instances of a component share, so that each instance
-/// costs only as much as its output.
+/// Returns a template with the selected content that all instances of a component share. The
+/// selection is applied once, so that the work per instance is proportional to its output and not
+/// to the size of the component.
 fn instance_template<'c>(
     item: Component<'c>,
     is_series: bool,

@@ -16,8 +16,8 @@ use crate::{
     time_zone::{MAX_DEFINITION_SIZE, TimeZone, TimeZones},
 };
 
-/// The ratio of the file limits to the object limits. Ten years of a busy calendar take 11 MB, and
-/// an address book with photos takes 40 MB.
+/// An imported file may be this many times as large as a single object, so that it admits ten years
+/// of a busy calendar (11 MB) or an address book with photos (40 MB).
 pub(crate) const FILE_LIMIT_FACTOR: usize = 3;
 /// The maximum size of an imported file, in bytes.
 pub const MAX_FILE_SIZE: usize = FILE_LIMIT_FACTOR * MAX_SIZE;
@@ -166,7 +166,8 @@ pub fn join<'c>(
         let parts: Vec<IcalCst<'_>> = calendar.items().map(|item| item.to_editable()).collect();
         let mut names = HashMap::new();
         for used in used_tzids(&parts) {
-            // A known TZID always has the same definition.
+            // A TZID that the server knows always gets the server's definition, so it is written
+            // only once.
             let is_known = zones.by_name(&used).is_some();
             if is_known && defined.contains_key(&used) {
                 continue;
@@ -179,7 +180,8 @@ pub fn join<'c>(
                 (false, Some(own)) => own.0.to_bytes(),
                 _ => zones.vtimezone(&used, now).unwrap_or_default().into_bytes(),
             };
-            // Different zones can share a TZID: each client has its own "Customized Time Zone".
+            // Different zones can share a TZID, because each client has its own "Customized Time
+            // Zone". Append a number to make the TZID unique.
             let mut name = used.clone();
             for number in 2..100 {
                 if defined.get(&name).is_none_or(|known| *known == text) {

@@ -79,7 +79,8 @@ fn body_parts(outgoing: &ItipMessage, content: &ReadableContent) -> [Vec<u8>; 2]
     let calendar_type = format!("text/calendar; method={}; charset=UTF-8", outgoing.method.name());
     let calendar = part(&calendar_type, &outgoing.object);
     if outgoing.method == ItipMethod::Reply {
-        // Outlook does not find a reply inside `multipart/alternative`.
+        // Return the parts of a reply unwrapped, because Outlook does not recognise a reply inside
+        // `multipart/alternative`.
         return [plain, calendar];
     }
     let html = part("text/html; charset=UTF-8", content.to_html().as_bytes());

@@ -91,7 +91,8 @@ pub struct SchedulingResult {
     /// The messages to send.
     pub messages: Vec<ItipMessage>,
     /// Whether the only change is an attendee's first reply. `Schedule-Tag` then stays the same, so
-    /// a client that has not seen the reply can still save, and does not revert it.
+    /// that a client that has not seen the reply can still save the event. Such a save does not
+    /// revert the reply.
     pub only_replies: bool,
 }
 
@@ -167,7 +168,8 @@ pub fn on_store(
         _ if after.is_some() => attendee::on_store(old.as_ref(), &new, owner),
         _ => Ok(SchedulingResult::default()),
     }?;
-    // The record is carried over even if nothing is sent, because clients discard properties that they do not know.
+    // Keep the record of the last sent DTSTAMP even if nothing is sent now. The record is a custom
+    // property, which the client may have discarded.
     let last_sent = if scheduled.messages.is_empty() { last_sent } else { Some(owner.stamp()) };
     if let Some(stamp) = last_sent.filter(|stamp| *stamp > owner.now) {
         let changed = scheduled.replacement.as_deref().and_then(|text| Calendar::parse(text).ok());

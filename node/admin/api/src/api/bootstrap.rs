@@ -25,8 +25,9 @@ use crate::{Caller, HttpContext};
 pub(crate) struct BootstrapData {
     /// The server version; empty for unauthenticated clients.
     release: String,
-    /// The appearance and permissions of the user's domain, or else of the host name.
-    /// Unauthenticated clients get only what the sign-in page shows.
+    /// The appearance settings and enabled features of the user's domain or, before sign-in, of the
+    /// domain that the requested host name belongs to. Unauthenticated clients get only what the
+    /// sign-in page shows.
     appearance: Value,
     /// The signed-in caller.
     session: Option<session::WhoAmI>,
@@ -97,8 +98,11 @@ fn appearance_json(
     fields.into_iter().filter(|(_, value)| !value.is_null()).collect()
 }
 
-/// Returns the initial data of the web UI. The UI requests it after signing in, and when it was
-/// opened by a link on another site, because such a request carries no cookie.
+/// Returns the initial data of the web UI.
+///
+/// The data is normally embedded in the page. The UI requests it after sign-in, and after following
+/// a link from another site, because the browser then requested the page without the session
+/// cookie.
 #[operation(GET "/start", Anonymous, tag = "session")]
 async fn start(
     State(context): State<Arc<HttpContext>>,

@@ -74,7 +74,7 @@ async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<Calend
         let request = Request::ObjectFolders { mailbox, viewer: viewed_by };
         let folders = match context.stores.request(request).await {
             Ok(Response::ObjectFolders(folders)) => folders,
-            // A room has no mailbox until it is first booked.
+            // A room may not have a mailbox yet, in which case it has no calendar to list.
             Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => continue,
             _ => {
                 silent.push(colleague_view(context, owner));
@@ -108,8 +108,8 @@ async fn create(
     input: CalendarInput,
 ) -> Result<(StatusCode, Json<CalendarView>), Problem> {
     let (name, properties) = name_property(&input.name)?;
-    // The slug is independent of the name, because clients keep the path when the folder is
-    // renamed.
+    // The slug (the last segment of the folder's URL) is not derived from the name, because clients
+    // keep using the URL after the folder is renamed.
     let (purpose, slug) = (purpose_of(input.kind), new_id().to_string());
     let created =
         home.change(context, ObjectChange::CreateFolder { purpose, slug, properties }).await?;

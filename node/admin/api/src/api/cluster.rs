@@ -54,8 +54,9 @@ pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
     })
 }
 
-/// Records an action in the audit log before it is carried out. A command that restores a lost
-/// quorum cannot wait for that quorum, so it is recorded only in the node's log.
+/// Records an action in the audit log. Writing to the audit log needs a quorum, so without one the
+/// action is recorded only in the node's log. Otherwise a command that restores a lost quorum could
+/// never run.
 async fn audit(context: &HttpContext, caller: &Caller, text: String) {
     tracing::info!(target: "operation", who = ?caller.actor, what = ?text, "cluster");
     if context.cluster.writable().is_err() {
@@ -128,8 +129,9 @@ async fn revoke_invite(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Admits the node that is waiting with an invite. The node repeats its join request within
-/// seconds.
+/// Approves the node that is waiting to join with this invite.
+///
+/// The node joins when it next retries its join request, which it does within seconds.
 #[operation(POST "/cluster/invites/{id}/admit", Full, tag = "cluster",
     responses((status = 204, description = "It may join")))]
 async fn admit_node(

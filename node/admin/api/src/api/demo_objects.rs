@@ -19,7 +19,8 @@ use crate::Problem;
 const OWNER_PLACEHOLDER: &str = "OWNER";
 /// The number of objects that are stored concurrently, so that they share disk syncs.
 const MAX_CONCURRENT_WRITES: usize = 256;
-/// The number of days from today that are filled with events before past days are used.
+/// The number of days, starting today, that are filled with events. Any further events are placed
+/// in the past.
 const FUTURE_DAYS: i64 = 60;
 
 /// The objects that every demo user receives.
@@ -97,8 +98,8 @@ impl ObjectTemplates {
     }
 }
 
-/// Generates an event. There are two per day. One in ten recurs, and one in five hundred recurs
-/// indefinitely.
+/// Generates the event with this number. Each day gets two events. One event in ten recurs, and one
+/// in five hundred recurs indefinitely.
 fn event(number: u32, now: Timestamp) -> String {
     let day = i64::from(number / 2);
     let day = if day < FUTURE_DAYS { day } else { FUTURE_DAYS - 1 - day };
@@ -120,7 +121,7 @@ fn event(number: u32, now: Timestamp) -> String {
 }
 
 fn contact(number: u32) -> String {
-    // The offset avoids the names of the first users.
+    // Start at name 100, so that contacts do not have the same names as the first demo users.
     let (given, surname) = names(number * 27 + 100);
     let address = format!("{given}.{surname}.{number}@customer.example").to_lowercase();
     format!(

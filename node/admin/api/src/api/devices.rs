@@ -23,7 +23,8 @@ async fn apple_profile(
     caller: Caller,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    // Prefer the host name that the client used, because it outlives any single node.
+    // Prefer the host name that the client used to this node's own name, so that the profile keeps
+    // working after this node is removed.
     let requested_host =
         headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let requested_host = requested_host.split(':').next().unwrap_or_default();
@@ -56,7 +57,7 @@ async fn apple_profile(
     let plist = profile.plist().into_bytes();
     let at = utc::date_time(context.env.clock.now().seconds()).unwrap_or(utc::EPOCH);
     let signed = context.tls.keys().iter().map(|key| sign(&plist, key, at)).find(|signed| {
-        // Another certificate may have a key type that devices support.
+        // If devices do not support this key type, try signing with the next certificate.
         !matches!(signed, Err(SignError::UnsupportedKeyType))
     });
     let file = match signed {

@@ -77,8 +77,8 @@ fn membership_view(MachineAccount { source, machine }: MachineAccount) -> Member
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct RotationParams {
-    /// Rejects tickets for previous keys immediately, for example after a compromise. Clients then
-    /// need new tickets.
+    /// Rejects Kerberos tickets that were issued for previous keys immediately, for example after a
+    /// compromise. Clients then need new tickets.
     #[serde(default)]
     now: bool,
 }
@@ -254,8 +254,10 @@ async fn rotate_directory_key(
     }))
 }
 
-/// Registers the service principal names of all hosts with an administrator's credentials, and
-/// returns those that are still missing.
+/// Registers the service principal names (SPNs) of all hosts in the directory.
+///
+/// The request needs the credentials of a directory administrator. The response lists the SPNs that
+/// are still missing.
 #[operation(POST "/directories/{id}/names", Full, tag = "directories")]
 async fn set_directory_names(
     State(context): State<Arc<HttpContext>>,

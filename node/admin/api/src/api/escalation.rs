@@ -1,6 +1,6 @@
-//! Guards against privilege escalation by domain administrators. They must not use the accounts
-//! that they manage to receive the mail of higher administrators, or to grant rights in other
-//! domains.
+//! Guards against privilege escalation by domain administrators. A domain administrator must not be
+//! able to use a managed account to receive the mail of an administrator with higher rights, or to
+//! grant rights in other domains.
 
 use std::collections::HashSet;
 
@@ -9,8 +9,9 @@ use posthouse_directory::{Account, AccountId, AccountKind, DomainId, MailLimits,
 use super::rights::{ancestor_groups, effective_rights};
 use crate::{Caller, HttpContext, Problem};
 
-/// Rejects a name or address at which a higher administrator receives mail. Aliases take precedence
-/// over users, and a group receives mail alongside a user with the same address.
+/// Fails if the account's name or one of its addresses already belongs to an administrator with
+/// higher rights than the caller. The account could otherwise intercept that administrator's mail:
+/// an alias takes precedence over a user with the same address, and a group receives a copy.
 pub(super) fn check_no_mail_interception(
     context: &HttpContext,
     caller: &Caller,
@@ -66,8 +67,8 @@ pub(super) fn check_no_cross_domain_grant(
     }
 }
 
-/// Fails if the group has members in another domain. It guards changes to what the group confers on
-/// its members.
+/// Fails if the group has members in another domain. This check precedes a change to the rights or
+/// limits that the group confers on its members.
 pub(super) fn check_no_cross_domain_members(
     context: &HttpContext,
     caller: &Caller,

@@ -101,7 +101,7 @@ async fn update_etrn_server(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<EtrnServerInput>,
 ) -> Result<Json<EtrnServerView>, Problem> {
-    // An unreadable entry can be replaced.
+    // Check only that the entry exists, so that one that cannot be decoded can still be replaced.
     if !context.directory.contains::<EtrnServer>(id) {
         return Err(not_found());
     }

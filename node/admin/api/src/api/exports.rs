@@ -104,7 +104,8 @@ async fn export(
     let headers = [
         (header::CONTENT_TYPE, kind.to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.zip\"")),
-        // The export is either compressed already or read on this machine.
+        // Disable HTTP compression: the export is either compressed already or downloaded on this
+        // machine.
         (header::CONTENT_ENCODING, "identity".to_owned()),
     ];
     Ok((headers, Body::from_stream(chunks)).into_response())

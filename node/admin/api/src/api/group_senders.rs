@@ -6,8 +6,8 @@ use posthouse_directory::{Account, Change, SenderRestrictions};
 use super::accounts::qualified_name;
 use crate::{HttpContext, Problem};
 
-/// Returns the effective restriction of a group. An unreadable one is shown as [`Senders::Some`], so
-/// that only a deliberate choice replaces it.
+/// Returns who may send mail to a group. A stored restriction that cannot be decoded is reported as
+/// [`Senders::Some`], so that it is replaced only if the administrator selects another value.
 pub(crate) fn for_group(context: &HttpContext, group: &Account) -> Senders {
     let restrictions = context.directory.sender_restrictions(group.id);
     restrictions.map_or(Senders::Some, |restrictions| from_restrictions(group, &restrictions))

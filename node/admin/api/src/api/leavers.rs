@@ -1,4 +1,5 @@
-//! Handling of mail for leavers: a policy per domain, with overrides per user.
+//! Handling of mail for leavers (disabled or expired users): a policy per domain, with overrides
+//! per user.
 
 use std::sync::Arc;
 
@@ -70,10 +71,11 @@ fn validate_policy(
                 Some(user) => context.directory.leaver_mail(user).ok().flatten(),
                 None => context.directory.leaver_policy(domain).ok().map(|policy| policy.mail),
             };
-            // Clients write back what they have read, so an unchanged target is not checked
-            // again.
+            // Check the forwarding target only if it has changed, because clients send the stored
+            // value back unchanged.
             let is_new = !matches!(&before, Some(LeaverMail::Forward { to: previous, .. }) if *previous == to);
-            // A name without a domain belongs to this domain.
+            // A target without `@` is in this domain, so it cannot be another domain's restricted
+            // list.
             if is_new
                 && to.contains('@')
                 && aliases::is_restricted_list_in_other_domain(context, caller, &to)

@@ -1,5 +1,6 @@
-//! The mapping of a source: attributes, filters and selected entries. A mapping can be previewed on
-//! a real entry before it is applied.
+//! The mapping of a source (an external directory), which defines how its entries become accounts:
+//! attributes, filters and selected entries. A mapping can be previewed on a real entry before it
+//! is applied.
 
 use std::sync::Arc;
 
@@ -134,7 +135,7 @@ async fn choose_entries(
             Some(key) => key,
             None => {
                 let found = fetch_preview(&context, &spec, options.clone(), entry).await?;
-                // An account that is already mapped keeps its existing key.
+                // If the entry is already mapped to an account, select it by that account's key.
                 known_key(&context, &spec, &found.dn).unwrap_or(found.key)
             }
         };

@@ -120,8 +120,10 @@ async fn mail_counts(
     Json(MailCounts { items: context.mail.counts(since).await })
 }
 
-/// Returns what other servers report about the local domains: which hosts send mail in their name,
-/// and whether connections were encrypted.
+/// Returns the reports that other servers have sent about the local domains.
+///
+/// The reports show which hosts send mail in the name of these domains, and whether connections
+/// were encrypted.
 #[operation(GET "/reports", Read, tag = "mail")]
 async fn mail_reports(
     State(context): State<Arc<HttpContext>>,

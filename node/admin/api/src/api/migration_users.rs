@@ -66,8 +66,8 @@ async fn add_migration_users(
     let mut people = Vec::new();
     for MigrationUserInput { user, login, password } in input.people {
         let account = find_user(&context, user.trim()).ok_or_else(|| {
-            // Do not quote the name, because it may be a password if the table's columns are
-            // swapped.
+            // The error does not quote the user name, which would be a password if the table's
+            // columns were swapped.
             Problem::invalid(
                 "people",
                 format!("person {} of the list is no user here", people.len() + 1),
@@ -128,7 +128,9 @@ async fn migration_user_report(
     Ok(Json(report))
 }
 
-/// Lists the owners of files at the sources of a migration. IMAP servers cannot list their users.
+/// Lists the users whose data is found in the file sources of a migration.
+///
+/// IMAP sources are not included, because IMAP cannot list a server's users.
 #[operation(GET "/migrations/{id}/found", Full, operation_id = "find_movers", tag = "migrations")]
 async fn discover_migration_users(
     State(context): State<Arc<HttpContext>>,
@@ -144,7 +146,9 @@ async fn discover_migration_users(
     Ok(Json(FoundOwners { items: items.collect(), problems }))
 }
 
-/// Requests one run. The users are shown as waiting or working until it ends.
+/// Requests a single migration run: a survey, a dry run or a copy.
+///
+/// The selected users are shown as waiting or working until the run ends.
 #[operation(POST "/migrations/{id}/runs", Full, operation_id = "run_movers", tag = "migrations")]
 async fn run_migration(
     State(context): State<Arc<HttpContext>>,

@@ -51,7 +51,8 @@ async fn save(
     let nodes = context.directory.nodes();
     let own = nodes.iter().find(|node| node.host == context.host).map(|node| node.id);
     for origin in settings.origins.iter_mut().filter(is_new) {
-        // A local directory exists on one node, and only that node can inspect it.
+        // A local directory exists on only one node, so only that node can resolve its path, and
+        // the migration is assigned to that node.
         if let MigrationSource::Files { place: location @ StorageLocation::Folder { .. } } = origin
             && settings.node.is_none_or(|node| Some(node) == own)
         {

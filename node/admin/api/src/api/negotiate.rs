@@ -1,7 +1,7 @@
 //! Single sign-on with a Kerberos ticket (RFC 4559), or with NTLM (MS-NTHT) if it is enabled.
 //!
-//! An exchange is tied to its connection. It results in an ordinary session and does not
-//! authenticate the connection itself.
+//! All requests of one authentication exchange must use the same connection. A successful exchange
+//! creates an ordinary session and does not authenticate the connection itself.
 
 use std::sync::Arc;
 
@@ -29,7 +29,8 @@ impl AuthScheme {
     /// All schemes, in order of preference.
     const ALL: [Self; 2] = [Self::Negotiate, Self::Ntlm];
 
-    /// Returns the name that the header and the mechanism table use.
+    /// Returns the scheme's name, as used in HTTP authentication headers and in the table of
+    /// authentication mechanisms.
     const fn name(self) -> &'static str {
         match self {
             Self::Negotiate => "Negotiate",
@@ -65,8 +66,8 @@ pub(crate) async fn negotiate(
     let Some((scheme, token)) = authorization(&headers, &offered)? else {
         return Ok(challenge_response(&offered));
     };
-    // NTLM authenticates a connection, but HTTP/2 shares a connection between requests. Clients
-    // fall back to HTTP/1.1.
+    // NTLM is tied to a connection, so it cannot be used over HTTP/2, which multiplexes requests on
+    // one connection. The challenge is repeated, and clients fall back to HTTP/1.1.
     if scheme == AuthScheme::Ntlm && version > Version::HTTP_11 {
         return Ok(challenge_response(&[AuthScheme::Ntlm]));
     }
@@ -79,7 +80,8 @@ pub(crate) async fn negotiate(
             .map_err(|reason| login_error(&reason))?,
     };
     match exchange.step(&token).await {
-        // The same applies to NTLM inside Negotiate, which only the exchange can detect.
+        // NTLM inside Negotiate cannot be used over HTTP/2 either, but it is detected only after
+        // the exchange has processed the token.
         Step::Challenge(_) if exchange.awaits_ntlm_message() && version > Version::HTTP_11 => {
             Ok(challenge_response(&[scheme]))
         }

@@ -18,7 +18,8 @@ fn view(relay: Option<Relay>) -> Json<RelayView> {
     Json(relay.unwrap_or_default().into())
 }
 
-/// Validates a server and seals its password. Returns `None` if the host name is empty.
+/// Validates the settings of a relay host and encrypts its password for storage. Returns `None` if
+/// the host name is empty.
 pub(super) fn validate_relay(
     context: &HttpContext,
     input: RelayInput,

@@ -25,7 +25,7 @@ use crate::{
     problem::{Params, PathParams},
 };
 
-/// Longest folder name in bytes; see `posthouse_store`.
+/// The maximum length of a folder name in bytes; see `posthouse_store`.
 const MAX_FOLDER_NAME_BYTES: usize = 240;
 
 /// How the mailbox of a removed user is handled. By default it is retained; see `/kept-mailboxes`.
@@ -203,8 +203,8 @@ async fn usage(context: &HttpContext, account: AccountId) -> Result<(Quota, Usag
     }
 }
 
-/// Plans the transfer of a mailbox to `target`. The quota is checked only now, so that a transfer
-/// that has started always completes.
+/// Plans the transfer of a mailbox to `target`. The target's quota is checked here and not during
+/// the transfer, so that a transfer that has started always completes.
 pub(super) async fn plan_transfer(
     context: &HttpContext,
     (id, owner_name): (AccountId, &str),
@@ -300,7 +300,8 @@ async fn remove(
     let mailbox = MailboxId(account.id.0);
     let store = context.stores.store_of(mailbox);
     accounts::remove(context, caller, account).await?;
-    // Address the store explicitly, because the directory has now forgotten where the mailbox is.
+    // Use the store that was looked up above, because removing the account also removed the
+    // mailbox's location from the directory.
     match context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await? {
         StoreResponse::Refused(Refusal::NoSuchMailbox(_)) => Ok(()),
         StoreResponse::Refused(refusal) => Err(refusal.into()),

@@ -164,7 +164,8 @@ async fn remove_resource(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let account = accounts::find_modifiable(&context, &caller, "resource", id)?;
-    // Bookings are retained like a user's mail. A store that does not respond is queried later.
+    // A mailbox that contains bookings is retained, like that of a removed user. If the store does
+    // not respond, the search for orphaned mailboxes finds the mailbox later.
     match posthouse_retention::retained::usage(&context.stores, account.id).await {
         Ok(usage) if usage.items > 0 => {
             super::removal::remove_and_retain(&context, &caller, &account).await?

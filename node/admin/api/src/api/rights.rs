@@ -1,4 +1,4 @@
-//! The administrative rights that control of an account confers.
+//! Determines which administrative rights someone would gain by controlling an account.
 
 use std::collections::HashSet;
 
@@ -9,9 +9,9 @@ use crate::HttpContext;
 /// The number of groups that are read from the directory at a time.
 const GROUPS_PER_PAGE: usize = 1000;
 
-/// Returns the rights that control of an account confers. Control of a group's membership confers
-/// the rights of all groups that contain it. Proxy authorisation and archive search count as full
-/// rights, because they expose the mail of all domains.
+/// Returns the rights that someone would gain by controlling this account. Whoever controls a
+/// group's membership gains the rights of all groups that contain it. Proxy authorisation and
+/// archive search count as full rights, because they expose the mail of all domains.
 pub(super) fn effective_rights(context: &HttpContext, account: &Account) -> Rights {
     let (ancestors, rights) = match account.kind {
         AccountKind::Group(_) => ancestor_groups(context, account.id),

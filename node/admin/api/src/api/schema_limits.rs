@@ -43,7 +43,8 @@ const NUMBER_FIELDS: &[(&str, &str, u64, u64)] = &[
     ("SourceInput", "removal_threshold_percent", 0, 100),
 ];
 
-/// Writes the limits into the document and returns the fields that it lacks.
+/// Writes the limits into the OpenAPI document. Returns the names of the fields that have a limit
+/// but were not found in the document.
 pub(crate) fn add(document: &mut Value) -> Vec<String> {
     let mut missing = Vec::new();
     let mut set = |schema: &str, name: &str, limits: &[(&str, u64)]| {

@@ -247,8 +247,8 @@ async fn new_cookie(
     Ok(cookie(&token, (seat.computer == DeviceKind::Own).then_some(length.as_secs())))
 }
 
-/// Returns the client address and computer type of the request's session, for the session that
-/// replaces it.
+/// Returns the client address and the computer type (public or private) of the current session, so
+/// that a replacement session can inherit them.
 pub(crate) fn seat(context: &HttpContext, peer: &Peer, headers: &HeaderMap) -> SessionClient {
     let computer = session_token(headers).map(|one| context.auth.session_device(one));
     SessionClient { address: peer.address(), computer: computer.unwrap_or_default() }
@@ -270,7 +270,7 @@ async fn who_am_i(State(context): State<Arc<HttpContext>>, caller: Caller) -> Js
 #[operation(POST "/session/activity", Authenticated, without_quorum, tag = "session",
     responses((status = 204, description = "Noted")))]
 async fn activity() -> StatusCode {
-    // The access middleware has already recorded the activity.
+    // Nothing is left to do, because the access middleware has already reset the idle timer.
     StatusCode::NO_CONTENT
 }
 
@@ -293,8 +293,8 @@ async fn own_failures(
 ) -> Json<Vec<FailureView>> {
     const MAX_LISTED: usize = 50;
     let Some(account) = caller.account.as_deref() else { return Json(Vec::new()) };
-    // Use a name that no other account shares. The authenticator also finds attempts under the
-    // account's other names.
+    // Search by a name that no other account shares, so that other users' failures are not
+    // disclosed. The search also finds attempts made under the account's other names.
     let Some(name) = unique_name(&context, account) else { return Json(Vec::new()) };
     Json(login_failures::from_all_nodes(&context, Some(&name), MAX_LISTED).await.items)
 }
@@ -376,7 +376,8 @@ async fn change_own_password(
         return Err(super::user_state::external_password_error());
     }
     let name = context.directory.address_of(account).unwrap_or_else(|| account.name.clone());
-    // Check this before changing anything, because several users can share an address.
+    // Several users can share an address, so verify that this one resolves to the caller before
+    // changing the password by address.
     if context.directory.user_by_login(&name).is_none_or(|found| found.id != account.id) {
         return Err(login_error(&AuthError::WrongPassword).field("old"));
     }
@@ -393,8 +394,8 @@ async fn change_own_password(
     Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
 }
 
-/// Returns the cookie of a new session to replace one that was ended by the action described in
-/// `done`. The error makes clear that the action itself succeeded.
+/// Creates a session to replace one that an action has just ended, and returns its cookie. `done`
+/// describes that action, so that an error here can state that the action itself succeeded.
 pub(super) async fn replace_session(
     context: &HttpContext,
     identity: &Identity,

@@ -127,7 +127,7 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> SourceView {
     }
 }
 
-/// Returns the value of [`SourceView::follows`].
+/// Returns the name of the source's change tracking method, for [`SourceView::follows`].
 fn change_tracking(spec: &SourceSpec) -> &'static str {
     let watermark = spec.watermark.as_deref().and_then(Watermark::decode);
     match (watermark, spec.kind) {

@@ -25,7 +25,7 @@ async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     let disk_free = free_space(&context).await;
     let ready = (context.ready)();
     let disk_full = health::disk_full(&context);
-    // A full disk is not also reported as nearly full.
+    // Omit the free space if the disk is full, so that it is not also reported as nearly full.
     let mut problems = problems(&context, &groups, disk_free.filter(|_| disk_full.is_none()));
     if let Err(reason) = &ready {
         let remedy = "The error log of the node says more.".to_owned();

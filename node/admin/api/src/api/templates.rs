@@ -91,7 +91,8 @@ fn not_found() -> Problem {
     Problem::not_found("template").field("template")
 }
 
-/// Fails unless the template exists. An unreadable template can be replaced and removed.
+/// Fails unless the template exists. The template is not decoded, so that a damaged one can still
+/// be replaced or removed.
 fn check_exists(context: &HttpContext, id: Uuid) -> Result<(), Problem> {
     context.directory.contains::<Template>(id).then_some(()).ok_or_else(not_found)
 }

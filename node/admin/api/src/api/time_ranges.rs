@@ -55,7 +55,8 @@ async fn remove_times(
     caller: Caller,
     PathParams(name): PathParams<String>,
 ) -> Result<StatusCode, Problem> {
-    // An unreadable time range can be removed.
+    // Only a missing time range is an error, so that one that cannot be decoded can still be
+    // removed.
     let Some(range) = context.directory.time_range(&name).transpose() else {
         return Err(Problem::not_found("group of times"));
     };

@@ -237,8 +237,8 @@ fn expiry_warning(context: &HttpContext) -> Option<ExpiryWarning> {
     )
 }
 
-/// Records that an administrator has accepted the terms of service, possibly again, so that a
-/// blocked order is retried immediately.
+/// Records that an administrator has accepted the ACME CA's terms of service, so that an order that
+/// was waiting for consent is retried immediately.
 pub(super) async fn record_acme_consent(
     context: &HttpContext,
     caller: &Caller,

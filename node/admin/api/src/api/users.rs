@@ -255,8 +255,7 @@ impl GroupCache {
     }
 }
 
-/// A validated user that has not been stored yet. It does not implement `Debug`, because it holds a
-/// password.
+/// A validated user that has not been stored yet.
 // This type holds a secret, so it must not implement `Debug`.
 pub(super) struct PlannedUser {
     pub(super) account: Account,
@@ -367,8 +366,8 @@ pub(super) async fn put_new(
     match accounts::put_with(context, caller, account, changes).await {
         Ok(account) => Ok(account),
         Err(problem) => {
-            // The id is not used anywhere, so an empty mailbox that is left behind after a failure
-            // is harmless.
+            // Remove the mailbox that was just created. A failure is ignored, because an empty
+            // mailbox whose id no account uses is harmless.
             let store = GroupId(store.0);
             let _ = context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await;
             Err(problem)
@@ -412,7 +411,7 @@ fn default_quota(context: &HttpContext) -> Option<u64> {
 }
 
 /// Returns the store for new mailboxes. A store that this node leads is preferred, because it is
-/// close to whoever creates them.
+/// close to the administrator who creates the user.
 pub(crate) fn new_store(context: &HttpContext) -> StoreId {
     let mut stores = context.directory.stores();
     stores.retain(|store| !store.retired);
@@ -429,7 +428,7 @@ pub(crate) async fn create_mailbox(
     let mailbox = MailboxId(account.id.0);
     let (bytes, items) = context.directory.quota(account);
     let request = Request::CreateMailbox { mailbox, quota: Quota { bytes, items } };
-    // The directory may not contain the account yet.
+    // Take the store from the account itself, because the account may not be in the directory yet.
     let store = account.user().and_then(|user| user.store);
     let store = store.map_or_else(|| context.stores.store_of(mailbox), |id| GroupId(id.0));
     match context.stores.request_in(store, request).await? {

@@ -30,8 +30,9 @@ pub struct BackupRequest {
 
 /// Creates single-file backups.
 pub trait BackupControl: Send + Sync {
-    /// Starts a backup of the whole domain. It proceeds as fast as its bytes are read, and stops
-    /// when they are not read any more. The error message is meant for the administrator.
+    /// Starts a backup of the whole domain. The backup is generated as fast as the caller reads the
+    /// returned stream, and stops when the caller stops reading. The error message is meant for the
+    /// administrator.
     fn start(&self, actor: Actor, request: BackupRequest) -> Result<BackupBytes, String>;
 
     /// Returns the reason why a passphrase is not acceptable, if any.

@@ -42,7 +42,8 @@ pub struct PeerHealth {
     pub disk_full: Option<bool>,
 }
 
-/// Inspects and administers the cluster. Every node gives the same results, whichever node leads.
+/// Inspects and administers the cluster. The results are the same on every node, regardless of
+/// which node is the leader.
 pub trait ClusterControl: Send + Sync {
     /// Checks whether settings can be changed now. The error gives the reason as a sentence
     /// fragment, such as `this node reaches no majority of the cluster (node 2 cannot be reached)`.
@@ -90,9 +91,10 @@ pub trait ClusterControl: Send + Sync {
     /// recently.
     fn moves(&self) -> ClusterResult<Vec<MoveView>>;
 
-    /// Runs a command or, with `dry_run`, only plans it. A plan with [`ClusterPlan::refuses`] is
-    /// not carried out and is returned normally, not as an error. Long-running work, such as moves
-    /// and reseeding, has started when this returns.
+    /// Runs a command or, with `dry_run`, only plans it. If the plan lists reasons in
+    /// [`ClusterPlan::refuses`], the command is not run and the plan is returned in `Ok`.
+    /// Long-running work, such as mailbox moves and reseeding of replicas, has started but may not
+    /// have finished when this returns.
     fn order(
         &self,
         actor: Actor,

@@ -26,7 +26,7 @@ pub trait UpdateControl: Send + Sync {
     /// Stops the rolling update that this node coordinates. A node that is being updated finishes.
     fn stop(&self) -> ClusterResult<()>;
 
-    /// Makes this machine start its other release now, and returns that release's version.
+    /// Reboots this machine into its other installed release, and returns that release's version.
     fn revert(&self) -> ClusterResult<String>;
 }
 

@@ -68,8 +68,8 @@ pub(super) fn entries(phase: NodePhase) -> &'static [MenuEntry] {
             Restart,
             PowerOff,
         ],
-        // The administrator needs a way out if the answers file waits for a cluster that never
-        // responds.
+        // Offer the set-up and the reset while starting, because a node whose answers file names an
+        // unreachable cluster would otherwise be stuck in this phase.
         NodePhase::Starting => {
             &[SetUp, Network, Update, Rollback, Support, Reset, Restart, PowerOff]
         }

@@ -36,7 +36,8 @@ pub(super) fn recover_cluster(data: &Path) -> Result<()> {
     }
 }
 
-/// Rejoins a node that was offline for too long, using a join code.
+/// Uses an invite code to rejoin a node that was offline for so long that its certificate expired
+/// or it missed a CA rotation.
 pub(super) fn rejoin(data: &Path) -> Result<()> {
     println!(
         "For a member whose certificate has ended, or that missed a new authority. It keeps everything.\n\

@@ -69,8 +69,8 @@ pub(super) fn run_setup(data: &Path) -> Result<()> {
 }
 
 fn set_up_node(data: &Path) -> Result<()> {
-    // Only one set-up method may be active. The web set-up returns if the console set-up is
-    // abandoned.
+    // Stop the node, which serves the web set-up, because only one set-up method may be active. The
+    // node is restarted if the console set-up is abandoned.
     system::run("systemctl", &["stop", NODE_UNIT])?;
     for name in [ANSWERS_FILE, ANSWERS_ERROR_FILE] {
         let _ = erase(&data.join(name));
@@ -84,7 +84,8 @@ fn set_up_node(data: &Path) -> Result<()> {
     println!("\nStarting the node.");
     system::run("systemctl", &["start", NODE_UNIT])?;
     ensure!(done?, "the node is not set up");
-    // The settings are applied again to set the host name.
+    // Apply the machine settings again, so that the machine takes the host name chosen during
+    // set-up.
     host::apply(&MachineSettings::load(), data)
 }
 
@@ -118,8 +119,8 @@ fn ask_keyboard(machine: &mut MachineSettings) -> Result<()> {
     };
     let answer = terminal::ask("Keyboard (number, or another layout's name)", current, validate)?;
     machine.keyboard = resolve_layout(&answer).to_owned();
-    // The layout is loaded immediately, because the next answers contain layout-dependent
-    // characters.
+    // Load the layout immediately, because the following answers contain characters whose keys
+    // depend on it.
     host::load_keymap(&machine.keyboard);
     Ok(())
 }

@@ -98,7 +98,7 @@ impl StatusScreen {
         let Some(notice) = &self.notice else { return };
         let urls: Vec<String> =
             self.addresses.iter().map(|address| url(*address, notice.port)).collect();
-        // The QR code has its own margin.
+        // Add a blank line unless the QR code follows, which has its own margin.
         if self.phase != NodePhase::AwaitingSetup {
             lines.push(String::new());
         }
@@ -146,7 +146,8 @@ fn warnings(data: &Path, phase: NodePhase) -> Vec<String> {
         _ => None,
     };
     all.extend(disk_warning.map(str::to_owned));
-    // On an installation medium, or without a data partition, the data directory is in memory.
+    // Skip the free space check on an installation medium or without a data partition, because the
+    // data directory is then in memory.
     if !matches!(phase, NodePhase::Installer | NodePhase::NoData)
         && let Ok(disk) = statvfs(data)
     {
@@ -173,8 +174,9 @@ fn sanitise_lines(bytes: Option<Vec<u8>>) -> Vec<String> {
     lines.map(|line| line.chars().filter(|c| !c.is_control()).take(200).collect()).collect()
 }
 
-/// Returns a warning about the free space on the data partition, given in bytes. The text contains
-/// no numbers, because every change redraws the screen and would make it unreadable.
+/// Returns a warning if the data partition is full or nearly full. `free` and `total` are in bytes.
+/// The warning contains no numbers, because each change to the text redraws the screen, and
+/// constant redrawing would make it unreadable.
 fn disk_space_warning(free: u64, total: u64) -> Option<&'static str> {
     match () {
         () if free < PlacementRules::default().low_disk => Some(

@@ -16,8 +16,8 @@ const TPM_TOKEN_ARGS: [&str; 3] = ["--token-only", "--token-type", TPM_TOKEN];
 /// The TPM releases the key while PCR 7 is unchanged. That register depends on the Secure Boot
 /// state and keys, but not on the release.
 const TPM_PCRS_ARG: &str = "--tpm2-pcrs=7";
-/// Kernel modules are not loaded automatically during early boot. The modules for AES instructions
-/// may be unavailable.
+/// The kernel modules for disk encryption, which are not loaded automatically during early boot.
+/// Load failures are ignored, because the modules for AES instructions may be unavailable.
 const DRIVERS: [&str; 5] = ["dm-crypt", "xts", "ecb", "aesni-intel", "algif_skcipher"];
 
 fn cryptsetup(parts: &[&[&str]]) -> Result<String> {
@@ -64,8 +64,8 @@ pub(super) fn open(device: &str, key: &RecoveryKey) -> Result<Result<()>> {
     let by_key = ["open", "--disable-external-tokens", "--key-file", file.path()];
     cryptsetup(&[&by_key, &[device, MAPPER_NAME]])?;
     if update::on_trial() {
-        // If the release on trial is the reason why the TPM fails, the previous release must still
-        // find its key there.
+        // Do not replace the TPM key during a trial boot. If the new release is the reason why the
+        // TPM fails, the previous release still needs the existing key after a rollback.
         return Ok(Ok(()));
     }
     // The old slot is wiped first, because `systemd-cryptenroll` does nothing while a key for the
@@ -73,7 +73,8 @@ pub(super) fn open(device: &str, key: &RecoveryKey) -> Result<Result<()>> {
     Ok(wipe_slots(device, "tpm2").and_then(|()| enrol_tpm(device, &file)))
 }
 
-/// Enrols the TPM with a key of its own.
+/// Adds a key slot that the TPM unlocks. `unlock_key` is an existing key that authorises the
+/// change.
 fn enrol_tpm(device: &str, unlock_key: &KeyFile) -> Result<()> {
     let unlock = format!("--unlock-key-file={}", unlock_key.path());
     system::run("systemd-cryptenroll", &["--tpm2-device=auto", TPM_PCRS_ARG, &unlock, device])
@@ -96,7 +97,8 @@ pub(super) fn replace_recovery_key(device: &str, key: &RecoveryKey) -> Result<()
         &[device, file.path()],
     ])
     .context("the TPM of this machine does not give its key")?;
-    // The new slot is verified first, because cryptsetup would remove even the last key.
+    // Verify that the new key slot exists before removing the old ones, because cryptsetup would
+    // remove even the last key.
     let after = KeySlots::read(device)?;
     let added = after.others.iter().any(|slot| !before.others.contains(slot));
     ensure!(added, "the new key was not added");

@@ -58,7 +58,8 @@ pub(super) fn until_unlocked(
         write_text(&mut terminal.output, &[INTRO_TEXT, PROMPT]);
         outputs.push(terminal.output);
         let sender = sender.clone();
-        // The thread ends with the process, because a terminal read cannot be interrupted.
+        // The reader thread is never joined and ends with the process, because a terminal read
+        // cannot be interrupted.
         std::thread::spawn(move || {
             let mut line = String::new();
             while terminal.input.read_line(&mut line).is_ok_and(|length| length > 0) {

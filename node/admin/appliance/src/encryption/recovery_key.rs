@@ -52,7 +52,8 @@ impl RecoveryKey {
         Self(text)
     }
 
-    /// Returns the written form, which is also the passphrase that any Linux system accepts.
+    /// Returns the key as it is written down. This text is the LUKS passphrase, so it also unlocks
+    /// the disk on any other Linux system.
     pub(super) fn text(&self) -> &str {
         &self.0
     }

@@ -72,7 +72,9 @@ impl BootPartition {
                 release.attempts_left = match (good, next == Some(&release.version)) {
                     (true, _) => None,
                     (false, true) => Some(attempts_left.unwrap_or(0)),
-                    // GRUB does not rename files, so a release that was never confirmed has failed.
+                    // GRUB does not update the counter in the file name. A release that still has a
+                    // counter but is neither `good` nor `next` was never confirmed, so it counts as
+                    // failed.
                     (false, false) => release.attempts_left.map(|_| 0),
                 };
             }
@@ -155,8 +157,8 @@ impl BootPartition {
         }
         let good =
             self.releases().iter().any(|one| one.version == version && one.attempts_left.is_none());
-        // No attempts are left in either case. The number of used attempts distinguishes a good
-        // release from a failed one.
+        // The release gets zero remaining boot attempts, whether it is good or has failed. Only a
+        // failed release also gets a count of used attempts, which tells the two cases apart.
         let used = if good { String::new() } else { format!("-{MAX_BOOT_ATTEMPTS}") };
         self.rename(version, &format!("posthouse_{version}+0{used}.efi"))?;
         self.rename(other, &format!("posthouse_{other}.efi"))?;
@@ -206,8 +208,8 @@ impl BootPartition {
         let path = self.environment_file();
         let file = fs::OpenOptions::new().write(true).create(true).truncate(false).open(&path);
         let mut file = file.with_context(|| format!("{} cannot be written", path.display()))?;
-        // The block is overwritten in place: a rename would be no safer on FAT, and GRUB has read
-        // the old location.
+        // Overwrite the block in place, because GRUB has read its disk location, and a rename would
+        // be no safer on FAT.
         std::io::Write::write_all(&mut file, block.as_bytes())?;
         file.sync_all()?;
         Ok(())

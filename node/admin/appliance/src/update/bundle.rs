@@ -48,7 +48,8 @@ pub(super) struct Manifest {
     pub(super) version: String,
     /// The commit time of the release, in seconds since the Unix epoch.
     pub(super) built: i64,
-    /// The oldest data format whose releases can still use the data that this release writes.
+    /// The oldest data format version that a release must support to read the data that this
+    /// release writes.
     #[serde(default)]
     pub(super) readable_since: u32,
     /// The parts in bundle order.

@@ -24,7 +24,7 @@ const LOCK_FILE: &str = "update.lock";
 /// Installs an update from a stream. `on_progress` receives progress messages.
 pub(super) fn install(input: &mut impl Read, on_progress: &mut dyn FnMut(&str)) -> Result<String> {
     let running = super::running_version().context(MANUAL_UPDATE_NOTE)?;
-    // Two consoles would otherwise write to the same slot.
+    // The lock prevents two consoles from writing to the same slot at the same time.
     let _lock = lock(&Path::new(RUNTIME_DIR).join(LOCK_FILE), "another update is being installed")?;
     let boot = BootPartition::system();
     match boot.on_trial(&running) {

@@ -48,7 +48,7 @@ pub(super) struct UpdateState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PreviousRelease {
     pub(super) version: String,
-    /// The highest cluster level that the release supports.
+    /// The highest cluster feature level that the release supports.
     pub(super) level: u32,
 }
 
@@ -59,8 +59,8 @@ pub(super) struct PendingUpdate {
     pub(super) from: String,
     /// The release to be tested.
     pub(super) to: String,
-    /// The highest cluster level of the previous release. The new release must not exceed it while
-    /// on trial.
+    /// The highest cluster feature level that the previous release supports. The new release must
+    /// not exceed it while on trial, so that a rollback remains possible.
     pub(super) level: u32,
     /// The network state before the update.
     pub(super) baseline: NetworkBaseline,
@@ -109,7 +109,8 @@ impl UpdateState {
         write_file(&Path::new(STATE_DIR).join(STATE_FILE), &serde_json::to_vec_pretty(self)?, false)
     }
 
-    /// Returns the reason why a release cannot start at the agreed cluster level, if any.
+    /// Returns the reason why a rollback to `version` is impossible, if that release does not
+    /// support the feature level `agreed` that the cluster uses.
     pub(super) fn rollback_blocker(&self, version: &str, agreed: u32) -> Option<String> {
         let before = self.before.as_ref().filter(|before| before.version == version)?;
         (agreed > before.level).then(|| {
@@ -139,8 +140,8 @@ impl UpdateState {
     }
 }
 
-/// Runs early in the boot, before the node. It limits the node's cluster level during a trial and
-/// records the outcome of an update.
+/// Runs early in the boot, before the node starts. During a trial, it limits the node to the
+/// cluster feature level of the previous release. It also records the outcome of a finished update.
 pub(crate) fn prepare() {
     let Some(running) = super::running_version() else { return };
     let mut state = UpdateState::load();
@@ -198,7 +199,8 @@ pub(super) async fn run_trial(data: &Path) -> Result<()> {
     eprintln!("{running} is not good: {reason}");
     let from = match pending.from.is_empty() {
         false => pending.from.clone(),
-        // The record of the pending update was lost.
+        // The record of the pending update was lost, so take the previous release from the boot
+        // partition.
         true => boot.fallback(&running).unwrap_or_default(),
     };
     state.pending =
@@ -220,7 +222,7 @@ fn confirm_release(boot: &BootPartition, running: &str) -> Result<()> {
     let _ = std::fs::remove_file(Path::new(RUNTIME_DIR).join(TRIAL_ENV_FILE));
     println!("{running} is good and stays");
     match held_back {
-        // The node reads its level limit only at startup.
+        // Restart the node to lift its feature level limit, which it reads only at startup.
         true => system::run("systemctl", &["--no-block", "try-restart", NODE_UNIT]),
         false => Ok(()),
     }
@@ -232,7 +234,8 @@ async fn check_health(data: &Path, baseline: NetworkBaseline) -> Result<()> {
     // rollback.
     let layout = DataDirectory::existing(data).ok().context("the node has not started")?;
     let ports = client::addresses(&layout).ok().context("the node does not serve")?;
-    // The readiness endpoint, which checks that all groups have leaders, exists only after set-up.
+    // Check readiness (all Raft groups have leaders) only on a node that is set up, because the
+    // endpoint does not exist before that.
     if node_config(data).is_ok_and(|config| !config.host.is_empty()) {
         client::check_ready(&layout, READY_TIMEOUT).await.context("the node is not ready")?;
     }

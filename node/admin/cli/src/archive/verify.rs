@@ -60,7 +60,8 @@ pub(super) async fn export(data: &Path, file: &Path, json: bool) -> Result<()> {
     let line = format!("{EXPORT_AUDIT_PREFIX}{}", checked.fingerprint);
     let path = format!("audit?search={}", percent::encode(&line));
     let lines = CliSession { client, json }.get_as::<Vec<AuditLine>>(&path).await;
-    // A search for this text is itself logged, so only an entry that starts with the text counts.
+    // Accept only an entry that starts with the text, because an archive search for the same text
+    // would also leave a matching audit log entry.
     let logged = lines.ok().map(|lines| lines.iter().any(|entry| entry.text.starts_with(&line)));
     print_result(&checked, logged, json)
 }
@@ -123,7 +124,8 @@ fn read_saved_volumes(file: &Path) -> Result<Vec<VolumeSeal>> {
     })
 }
 
-/// Verifies a volume part by part. `seal` is an earlier seal that must still be valid.
+/// Verifies a volume, one part per request. `seal` is a previously saved record hash that the
+/// volume must still match.
 async fn verify_volume(
     session: &CliSession,
     id: &str,

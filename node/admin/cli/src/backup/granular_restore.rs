@@ -106,8 +106,9 @@ pub struct RestoreArguments {
     /// Restore only this item of the folder, by the number that `browse` shows. Can be repeated.
     #[arg(long, requires = "folder")]
     item: Vec<u32>,
-    /// beside: restore into new folders. missing: add the missing items to each folder. replace:
-    /// revert each folder to the restore point, and move all other items to the recoverable items.
+    /// The restore mode. `beside` restores into new folders. `missing` adds the missing items to
+    /// each folder. `replace` reverts each folder to the restore point and moves all other items to
+    /// the recoverable items.
     #[arg(long, default_value = "beside", value_parser = ["beside", "missing", "replace"])]
     way: String,
     /// Restore into this user's mailbox.

@@ -123,7 +123,8 @@ pub(super) async fn wait_for_runs(
         let mut people = fetch(session, path).await?.items;
         people.retain(&is_selected);
         let first = first.get_or_insert_with(|| people.clone());
-        // A failure that was recorded before the wait began does not belong to the final run.
+        // Ignore a failure that was already recorded when the wait began, because it belongs to an
+        // earlier run and not to the final one.
         let is_old = |user: &MigrationUserView| {
             started.elapsed() < PROGRESS_LINE_INTERVAL && first.contains(user)
         };

@@ -37,7 +37,7 @@ pub struct MigrationSources {
     /// Sign in with the master password of Kerio Connect.
     #[arg(long)]
     kerio: bool,
-    /// An application that is registered with Microsoft 365.
+    /// The tenant and id of an application that is registered with Microsoft 365.
     #[arg(long, value_name = "TENANT/APPLICATION")]
     microsoft: Option<String>,
     /// The CalDAV or CardDAV URL of calendars or contacts. {name} stands for the user's name on the

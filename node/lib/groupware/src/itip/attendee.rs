@@ -40,7 +40,7 @@ pub(super) fn on_store(
             parts.push(minimal_component(item.part.0, owner.addresses, owner.stamp()));
         }
     }
-    // Removing an instance declines it.
+    // An attendee who removes a future instance (by adding an EXDATE) declines that instance.
     if let (Some(before), Some(series)) = (old.and_then(Meeting::master), new.master()) {
         let excluded = series.timing.excluded.iter();
         let removed =
@@ -161,7 +161,7 @@ pub(super) fn on_remove(old: &Meeting<'_>, owner: CalendarOwner<'_>) -> Vec<Itip
             && partstat(item, owner).is_some_and(|status| !uncommitted.contains(&&*status))
     };
     let committed = old.items.iter().filter(is_committed);
-    // The master component covers all instances.
+    // Declining the master component declines all instances, so the overrides are then omitted.
     let series = old.master().filter(is_committed);
     let parts = match series {
         Some(series) => vec![declined_component(series.part.0, owner)],

@@ -70,8 +70,10 @@ impl<'c> Meeting<'c> {
         Self::resolve(calendar, None, zones)
     }
 
-    /// Reads `calendar`. If it has no master component, its RECURRENCE-IDs are resolved against that of `other`, another version of the same
-    /// object: only the master component shows whether a value such as midnight in the organizer's time zone denotes a day or an instant.
+    /// Reads a meeting from `calendar`. `other` is another version of the same object. If
+    /// `calendar` has no master component, its RECURRENCE-IDs are resolved against the master
+    /// component of `other`, because only a master component shows whether a value such as midnight
+    /// in the organizer's time zone denotes a day or an instant.
     pub(super) fn resolve(
         calendar: &'c Calendar<'_>,
         other: Option<&Calendar<'_>>,
@@ -114,8 +116,8 @@ impl<'c> Meeting<'c> {
         self.items.iter().find(|item| item.recurrence_id == Some(id))
     }
 
-    /// Returns the component that corresponds to one of another version: the override of the same
-    /// instance, or else the master component.
+    /// Returns the component that governs the instance with the recurrence ID `id`: its override,
+    /// or else the master component.
     pub(super) fn counterpart(&self, id: Option<i64>) -> Option<&MeetingItem<'c>> {
         id.and_then(|id| self.find_override(id)).or_else(|| self.master())
     }
@@ -127,7 +129,8 @@ impl<'c> Meeting<'c> {
                 Some(known) if known.recurrence_id == item.recurrence_id => {
                     known.is_equivalent(item) && known.timing.excluded == item.timing.excluded
                 }
-                // This override exists only to record a reply.
+                // The override exists in only one version. It is no real change if it matches the
+                // master component, because it then only records a reply.
                 Some(series) => item.matches_master(series),
                 None => false,
             };
@@ -147,7 +150,8 @@ fn texts(part: Component<'_>) -> Vec<String> {
         part.properties().filter(|line| SIGNIFICANT_PROPERTIES.iter().any(|name| line.is(name)));
     let texts =
         lines.map(|line| format!("{}:{}", line.name().to_ascii_uppercase(), line.text().trim()));
-    // CONFIRMED is the default status.
+    // Ignore empty values and `STATUS:CONFIRMED`, which is the default, so that they compare equal
+    // to a missing property.
     let mut texts: Vec<_> =
         texts.filter(|text| text != "STATUS:CONFIRMED" && !text.ends_with(':')).collect();
     texts.sort();

@@ -142,7 +142,8 @@ pub(super) fn minimal_component<'c>(
 pub(crate) struct DateTimeFormat {
     pub(crate) start: DateTimeValue,
     zone: Option<String>,
-    /// The series consists of whole days, even if it writes them as midnights of a time zone, as Exchange does.
+    /// Whether the series consists of whole days, including days that are written as midnight in a
+    /// time zone, as Exchange does.
     is_all_day: bool,
 }
 
@@ -154,7 +155,8 @@ impl DateTimeFormat {
         Some(Self { start, zone: zone.map(Cow::into_owned), is_all_day })
     }
 
-    /// Returns the local time with which the series denotes the instance that has the recurrence ID `id`.
+    /// Converts the recurrence ID `id`, a UTC instant, to the local time that identifies the
+    /// instance in this series.
     pub(super) fn local(&self, id: i64, zones: &TimeZones) -> i64 {
         if self.is_all_day {
             zones.default_zone().to_local(id)

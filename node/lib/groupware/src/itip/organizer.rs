@@ -22,8 +22,8 @@ use crate::{
 /// The maximum number of distinct messages for one change. Attendees who are invited to the same
 /// instances share a message.
 pub(super) const MAX_MESSAGES: usize = 200;
-/// The maximum total size of those messages, which lowers their number for an event with large
-/// attachments.
+/// The maximum total size of the messages for one change. An event with large attachments reaches
+/// this limit before [`MAX_MESSAGES`].
 const MAX_TOTAL_BYTES: usize = 5 * MAX_SIZE;
 /// The maximum number of instances that one message cancels. The next REQUEST conveys the rest.
 const MAX_CANCELLED_INSTANCES: usize = 100;
@@ -91,13 +91,14 @@ fn reconcile(
             (before.part.properties_named("ATTENDEE"))
                 .filter_map(|line| Some((calendar_user::email_address(line)?, line)))
                 .collect();
-        // SEQUENCE must not decrease, or attendees would treat the update as stale. It must also
-        // keep up with the CANCEL that removed attendees receive, or they could not be invited
-        // again.
+        // SEQUENCE must not decrease, or attendees would treat the update as stale. Removing an
+        // attendee also increments it, to match the SEQUENCE of the CANCEL that the attendee
+        // receives. Otherwise the attendee could not be invited again.
         let is_significant = is_rescheduled
             || item.location != before.location
             || previous_attendees.keys().any(|one| !listed.contains(one));
-        // The CANCEL carried the next SEQUENCE, so the REQUEST that revokes it must not have a lower one.
+        // Reinstating a cancelled event also increments SEQUENCE, because the new REQUEST must not
+        // have a lower one than the CANCEL did.
         let is_reinstated = before.is_cancelled && !item.is_cancelled;
         let sequence = before.sequence.saturating_add(i64::from(is_significant || is_reinstated));
         if item.sequence < sequence {
@@ -178,7 +179,8 @@ fn build_messages(
     let new_meeting = new.map(|(new, _)| new);
     let before = old.map(|old| items_by_attendee(old, owner)).unwrap_or_default();
     let after = new_meeting.map(|new| items_by_attendee(new, owner)).unwrap_or_default();
-    // An attendee who remains but has another scheduling agent gets no message from the server.
+    // Skip attendees who are still invited but whose SCHEDULE-AGENT is not the server, because the
+    // server must send them nothing, not even a CANCEL.
     let others: HashSet<String> = (new_meeting.iter().flat_map(|new| &new.items))
         .flat_map(|item| {
             item.part.properties_named("ATTENDEE").filter(|line| !is_server_scheduled(*line))
@@ -303,7 +305,8 @@ fn build_message(
             (ItipMethod::Request, build_request(new?, &items, owner)?)
         }
         AttendeeUpdate::CancelAll(items) => {
-            // The master component covers all instances.
+            // Cancelling the master component cancels all instances, so the overrides are then
+            // omitted.
             let series = items.iter().find(|item| item.recurrence_id.is_none()).copied();
             let items = series.map_or(items, |series| vec![series]);
             (ItipMethod::Cancel, build_cancel(old?, &items, &[], to, owner)?)

@@ -57,7 +57,8 @@ pub fn with_partstat(
             if is_listed {
                 continue;
             }
-            // The owner was invited through a mailing list.
+            // The owner is not listed because the invitation came through a mailing list, so add an
+            // ATTENDEE property to carry the status.
             let address = owner.addresses.first()?;
             part.push_line(IcalLine::text("ATTENDEE", format!("mailto:{address}")));
         }

@@ -31,8 +31,8 @@ const MAX_REASONS: usize = 20;
 const MAX_CONCURRENT_WRITES: usize = 64;
 /// Limits how many files are parsed concurrently. Parsing takes many times a file's size in memory.
 static PARSE_PERMITS: Semaphore = Semaphore::const_new(1);
-/// Entries that are not stored within this time are left for the next import. Browsers wait two
-/// minutes, and the upload takes part of that.
+/// How long one request spends storing entries. The remaining entries are stored when the file is
+/// imported again. Browsers time out after two minutes, which includes the upload.
 const IMPORT_TIME_BUDGET: Duration = Duration::from_secs(60);
 
 fn record_rejection(report: &mut CalendarImport, (what, why): RejectedObject) {
@@ -103,7 +103,8 @@ fn describe_refusal(refusal: &Refusal) -> String {
     }
 }
 
-/// Returns the entries that must be stored, and counts the others as unchanged.
+/// Returns the entries that must be stored, each with the existing object that has its UID. The
+/// other entries are counted as unchanged in `report`.
 async fn plan(
     context: &HttpContext,
     home: &MailboxAccess,

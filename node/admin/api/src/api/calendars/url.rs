@@ -10,7 +10,7 @@ pub(super) fn dav_url(host: &str, purpose: FolderUse, viewer: AccountId, slug: &
     format!("https://{host}/dav/{service}/{}/{}/", viewer.0, percent::encode(slug))
 }
 
-/// Returns the last path segment of a folder that another account has shared.
+/// Returns the last URL path segment under which a user sees another account's shared folder.
 pub(super) fn shared_slug(folder: FolderId) -> String {
     format!("shared-{}", folder.0)
 }

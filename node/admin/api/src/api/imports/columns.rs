@@ -5,8 +5,8 @@
 pub(super) enum Column {
     /// A login name, under an unambiguous title.
     Login,
-    /// A login name, under a title from another server's export or another language. In a table
-    /// that has login names under `Name`, this column holds something else.
+    /// A login name, under a title from another server's export or in another language. The column
+    /// is not used for login names if the table already has them under `Name`.
     AlternateLogin,
     /// A login name, or the person's name if another column holds the login name.
     Name,

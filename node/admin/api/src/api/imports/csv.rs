@@ -109,7 +109,7 @@ fn field(text: &str, separator: char) -> Result<(Cow<'_, str>, &str), String> {
 }
 
 /// Parses a field that is entirely enclosed in typographic quotation marks, which office
-/// applications substitute.
+/// applications substitute for straight ones.
 fn typographically_quoted_field(text: &str, ends: [char; 2]) -> Option<(Cow<'_, str>, &str)> {
     let inner = text.strip_prefix(['“', '„', '”'])?;
     let line = inner.split('\n').next().unwrap_or_default();
@@ -120,7 +120,8 @@ fn typographically_quoted_field(text: &str, ends: [char; 2]) -> Option<(Cow<'_, 
     })
 }
 
-/// Formats one record, with formulas escaped. [`parse`] returns the escaped fields, trimmed and without carriage returns.
+/// Formats one record, escaping fields that a spreadsheet would run as formulas. Reading the record
+/// back with [`parse`] yields the fields still escaped, trimmed and without carriage returns.
 pub(super) fn line<'a>(fields: impl IntoIterator<Item = &'a str>) -> String {
     let quoted = fields
         .into_iter()

@@ -13,10 +13,11 @@ use crate::{
     api::{accounts, aliases},
 };
 
-/// The maximum nesting depth up to which groups are ordered.
+/// The maximum depth of group nesting that [`sort_by_dependency`] takes into account.
 const MAX_DEPTH: usize = 20;
 
-/// Sorts groups before the groups that contain them, and aliases last.
+/// Sorts the lists in creation order: each group precedes the groups that contain it, and aliases
+/// come last.
 pub(super) fn sort_by_dependency(mut lists: Vec<ImportedList>) -> Vec<ImportedList> {
     let mut index_by_name = HashMap::new();
     for (at, list) in lists.iter().enumerate().filter(|(_, list)| list.is_group) {
@@ -39,8 +40,9 @@ pub(super) fn sort_by_dependency(mut lists: Vec<ImportedList>) -> Vec<ImportedLi
     lists
 }
 
-/// Adds a list for each group that the users of a table name. The names of groups that do not exist
-/// are removed from the users, who become members of the list instead.
+/// Adds an entry to `table.lists` for each group that a user row names, with those users as its
+/// members. A group that does not exist yet is removed from the user rows, because the users join
+/// it when the entry is imported.
 pub(super) fn add_missing_groups(table: &mut ImportTable, exists: impl Fn(&str) -> bool) {
     let mut groups = std::collections::BTreeMap::<String, ImportedList>::new();
     for user in &mut table.users {
@@ -57,8 +59,8 @@ pub(super) fn add_missing_groups(table: &mut ImportTable, exists: impl Fn(&str) 
             exists(&name)
         });
     }
-    // Existing groups are numbered too, so that row numbers stay stable after some groups have been
-    // created.
+    // Groups that already exist get a row number too, so that the numbers do not shift when the
+    // table is submitted again after some groups have been created.
     let first = table.users.last().map_or(0, |user| user.line) + 1;
     table.lists.extend((first..).zip(groups.into_values()));
 }

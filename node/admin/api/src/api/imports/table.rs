@@ -9,7 +9,7 @@ use super::{columns::Column, csv};
 /// The number of rows that are searched for the header row. Headings and comments can precede it.
 pub(super) const MAX_HEADER_SEARCH_ROWS: usize = 30;
 
-/// A user in the table. It does not implement `Debug`, because it holds a password.
+/// A user in the table.
 // This type holds a secret, so it must not implement `Debug`.
 #[derive(Default)]
 pub(super) struct UserRow {
@@ -173,9 +173,9 @@ fn meaning_of_name(columns: &[(Column, String)]) -> Column {
     if has(given) && !has(surname) { surname } else { Column::FullName }
 }
 
-/// Returns the column that holds the login names. Importing a table again must not create users
-/// under different names, so another server's title is preferred to `Name` only if `Name` cannot
-/// hold login names.
+/// Returns the column that holds the login names. `Name` takes precedence over a
+/// [`Column::AlternateLogin`] column unless its values do not look like login names, so that
+/// importing a table again does not create the same users under different names.
 fn find_login_column(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize> {
     let at = |wanted| columns.iter().position(|(column, _)| *column == wanted);
     let beside_first_names = meaning_of_name(columns) != Column::FullName;
@@ -206,7 +206,8 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
         user.problem = Some(format!("{has} fields for {of} columns: are the separators right?"));
     }
     for (text, (column, _)) in record.fields.into_iter().zip(columns) {
-        // No export escapes a password, so an apostrophe in one is always part of it.
+        // Exports never add a formula-escaping apostrophe to a password, so passwords are used as
+        // written.
         let text = if *column == Column::Password { text } else { unescape_formulas(&text) };
         match column {
             Column::Name => fill(&mut user.name, one_line(&text).to_lowercase()),

@@ -1,5 +1,5 @@
-//! Validates and imports user rows. Both use the same checks, so that a row that is reported as new
-//! can be imported.
+//! Validates and imports user rows. Validation and import apply the same checks, so that a row that
+//! validation reports as new can be imported.
 
 use std::collections::{HashMap, HashSet};
 

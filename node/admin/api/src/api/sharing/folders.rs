@@ -1,5 +1,5 @@
-//! Mail folders, as far as sharing requires. Only public folders are created and removed here;
-//! users manage their own in their mail clients.
+//! Lists mail folders for sharing, and manages public mail folders. Users create and remove their
+//! own folders in their mail clients.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Identifies the mailbox that a folder operation acts on, and its caller.
+//! Identifies the mailbox that a folder operation acts on, and whether the caller is its owner or
+//! an administrator.
 
 use std::sync::Arc;
 
@@ -250,7 +251,7 @@ impl MailboxAccess {
     }
 }
 
-/// Fails if some stores run an older version that does not support these requests.
+/// Fails if some nodes run an older version that does not support calendars and shared folders.
 fn check_level(context: &HttpContext) -> Result<(), Problem> {
     if context.stores.level() >= Request::OBJECTS_LEVEL {
         return Ok(());

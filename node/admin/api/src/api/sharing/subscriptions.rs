@@ -65,8 +65,9 @@ async fn own_rooms(
     Ok(Json(colleague_views(&context, rooms).into_iter().map(view).collect()))
 }
 
-/// Subscribes to or unsubscribes from another user's folder or, with folder 0, the calendar of a
-/// room.
+/// Subscribes to or unsubscribes from a shared folder or a room's calendar.
+///
+/// For a room, give 0 as the folder.
 #[operation(PUT "/session/subscriptions/{owner}/{folder}", Authenticated, tag = "session",
     responses((status = 204, description = "Set")))]
 async fn subscribe(
@@ -77,7 +78,8 @@ async fn subscribe(
 ) -> Result<StatusCode, Problem> {
     let (user, owner) = (MailboxAccess::for_owner(&context, &caller)?.owner, AccountId(owner));
     let missing = || Problem::not_found("folder or room");
-    // Store only deviations from the default, and only for folders that exist.
+    // Shared folders are subscribed by default, and rooms are not. Store only deviations from these
+    // defaults, and only for folders that exist.
     let setting = match (folder, subscribed) {
         (Share::ALL, true) if is_bookable(&context, &user, owner) => Some(true),
         (Share::ALL, true) => return Err(missing()),

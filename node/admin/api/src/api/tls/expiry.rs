@@ -8,7 +8,7 @@ use super::{INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET};
 /// A warning that the certificate presented to clients expires soon or has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiryWarning {
-    /// See [`CertificateInfo::expiry_urgency`].
+    /// How urgent the warning is; see [`CertificateInfo::expiry_urgency`].
     pub urgency: u8,
     /// Whether clients are about to reject the certificate.
     pub critical: bool,

@@ -1,5 +1,5 @@
-//! The server certificates and the ACME state that the directory stores as sealed secrets. They are
-//! encoded as JSON, so that each version ignores the fields that it does not know.
+//! The server certificates and the ACME state, which the directory stores as encrypted secrets.
+//! They are encoded as JSON, so that each version ignores the fields that it does not know.
 
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -18,7 +18,7 @@ pub const ACME_STATE_SECRET: &str = "tls.orders";
 pub struct KeyPair {
     /// The chain, the leaf first.
     pub certificate: String,
-    /// The key.
+    /// The private key.
     pub key: Zeroizing<String>,
     /// A second pair for clients that do not support this key type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -30,7 +30,7 @@ pub struct KeyPair {
 }
 
 impl KeyPair {
-    /// Encodes the pair for storage as a sealed secret.
+    /// Encodes the pair for storage as an encrypted secret.
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(serde_json::to_vec(self).unwrap_or_default())
     }
@@ -73,7 +73,7 @@ pub struct AcmeState {
 }
 
 impl AcmeState {
-    /// Encodes the state for storage as a sealed secret.
+    /// Encodes the state for storage as an encrypted secret.
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(serde_json::to_vec(self).unwrap_or_default())
     }
