@@ -25,12 +25,13 @@ const MAX_ALARMS: usize = 200;
 /// comparing it with their [`posthouse_mime::ObjectMetadata`].
 pub fn candidate_range(filter: &ComponentFilter) -> TimeRange {
     let everything = TimeRange { from: i64::MIN, to: i64::MAX };
-    // An alarm can trigger weeks before its event.
+    // An alarm can trigger weeks before its event, so the range of an alarm filter does not
+    // restrict the dates of the object.
     if filter.is_not_defined || filter.name.eq_ignore_ascii_case("VALARM") {
         return everything;
     }
-    // All conditions must match, so any one range is a valid bound. The shortest leaves the fewest
-    // candidates.
+    // An object must match all conditions, so any one of their ranges can preselect objects. The
+    // shortest range leaves the fewest candidates.
     let inner = filter.components.iter().map(candidate_range).chain(filter.time_range);
     inner.min_by_key(|span| span.to.saturating_sub(span.from)).unwrap_or(everything)
 }
@@ -136,10 +137,10 @@ impl<'c> MatchContext<'c> {
         }
     }
 
-    /// Returns all overrides in a range and the first regular instances, which is enough to decide
-    /// for each component whether it has an instance there.
+    /// Returns the overrides in a range and the first few regular instances in it. This sample is
+    /// enough to decide, for each component, whether it has an instance in the range.
     fn sample_instances(&self, span: TimeRange) -> Vec<Instance<'c>> {
-        // A task that is due exactly at the end of the range matches.
+        // The range is widened by a second, because a task that is due exactly at its end matches.
         let wide = TimeRange { from: span.from.saturating_sub(1), to: span.to.saturating_add(1) };
         let series = self.series();
         series.within(wide).take(series.overrides().count() + 10).collect()

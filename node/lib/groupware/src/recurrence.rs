@@ -128,8 +128,8 @@ impl<'c> RecurrenceSet<'c> {
         for other in others {
             let Some(exception) = series.parse_override(other, &reader) else { continue };
             let rank = sequence(&other);
-            // This is a stale master component that was left behind, not an override of the current
-            // one.
+            // A component with its own RRULE, a lower SEQUENCE and a recurrence ID outside the set
+            // is a leftover of an earlier master component, so it is not treated as an override.
             let is_stale_master = other.property("RRULE").is_some()
                 && master.is_some_and(|master| rank < sequence(&master))
                 && !series.generates(exception.id);
@@ -278,7 +278,8 @@ impl<'c> RecurrenceSet<'c> {
         let last = |rule: &IcalRecurRule| {
             let between = |from, to| RuleCursor::new(rule, &self.base, start, from, to).last();
             match (rule.until.map(|until| until.seconds()), rule.count) {
-                // The search begins near UNTIL, because a rule can have an instance every second.
+                // A rule can have an instance every second, so only the days before UNTIL are
+                // searched, in windows of increasing length.
                 (Some(until), _) => [1, 40, 1_200]
                     .into_iter()
                     .find_map(|days| between(until - days * DAY, until))
@@ -459,7 +460,8 @@ impl<'c> RecurrenceSet<'c> {
         let periods = self.rdates.iter().filter_map(|(_, duration)| *duration);
         let lookback = lengths.chain(periods).chain([self.length.max_seconds()]).fold(0, i64::max);
         let lookback = lookback.saturating_add(late);
-        // The slack is an hour more than any change of the UTC offset.
+        // The range is widened to allow for changes of the UTC offset. The margin is an hour more
+        // than any such change.
         let slack = if self.all_day { DAY } else { 4 * 3600 };
         let local = |instant: i64| self.base.to_local(instant, self.zones);
         let from = local(span.from).saturating_sub(lookback).saturating_sub(slack);

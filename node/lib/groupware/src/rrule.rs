@@ -29,7 +29,7 @@ pub(crate) fn parse_rule(text: &str, clock: &TimeBase, zones: &TimeZones) -> Opt
         };
         rule.until = Some(IcalRecurDateTime::from_seconds(until));
     }
-    // Such a high COUNT is meant as "forever".
+    // A COUNT above `MAX_COUNT` is taken to mean "forever" and is removed.
     rule.count = rule.count.filter(|count| *count <= MAX_COUNT);
     Some(rule)
 }

@@ -63,8 +63,8 @@ impl TimeZone {
         let mut rules = 0;
         for observance in &zone.observances {
             let mut onsets = observance.onsets.clone();
-            // Rules that are more frequent than monthly only waste time, because no real zone has
-            // them.
+            // Only yearly and monthly rules are kept. No real zone has a more frequent rule, and
+            // expanding one would be slow.
             onsets.rules.retain_mut(|rule| {
                 let end = IcalRecurDateTime::date(LAST_YEAR, 1, 1);
                 rule.until = Some(rule.until.map_or(end, |until| until.min(end)));

@@ -40,7 +40,7 @@ pub struct ImportedUser {
 /// A group or an alias.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportedList {
-    /// This is false for an alias.
+    /// Whether the entry is a group rather than an alias.
     pub is_group: bool,
     /// The name. `*@domain` is a catch-all.
     pub name: String,

@@ -124,8 +124,8 @@ fn most_likely(bytes: &[u8], tld: &str) -> DecodedText {
     let least = candidates.iter().map(|(found, ..)| found.unlikely).min().unwrap_or_default();
     candidates.retain(|(found, ..)| found.unlikely == least);
     let (found, page, best) = candidates.remove(0);
-    // A Windows code page that yields only common Western European letters is not considered
-    // ambiguous.
+    // If the best candidate is a Windows code page that yields only common Western European
+    // letters, no alternative decodings are reported.
     let is_plausible = |other: &Implausibility| match page {
         CodePage::Standard(encoding) if encoding != MACINTOSH => {
             !many && found.rare > 0 && other.rare <= found.rare

@@ -51,8 +51,8 @@ pub struct DavAccount {
     /// The user name for authentication.
     pub user: String,
     pub password: Zeroizing<String>,
-    /// Whether `user` is the owner. If not, it is an administrator, and only the URLs identify
-    /// whose collections to read.
+    /// Whether `user` is the owner of the collections. Otherwise `user` is an administrator, and
+    /// only `urls` determines whose collections are read.
     pub is_owner_login: bool,
 }
 
@@ -126,8 +126,8 @@ async fn discover_homes(
     if !is_owner_login {
         let found =
             server.multistatus("PROPFIND", path, "0", propfind(COLLECTION_PROPERTIES)).await?;
-        // On resources other than a principal, some servers return the homes of the authenticated
-        // user.
+        // Homes are accepted only from a principal resource. For other resources, some servers
+        // return the homes of the authenticated user, who here is the administrator.
         let homes = found.into_iter().next().filter(|one| one.is_principal).map(|one| one.homes);
         return Ok(homes
             .filter(|homes| !homes.is_empty())
@@ -246,7 +246,8 @@ impl DavSource {
         let found = server.multistatus("PROPFIND", &path, "1", propfind(OBJECT_PROPERTIES)).await?;
         let mut entries = Vec::new();
         for one in found.into_iter().filter(|one| !one.is_collection) {
-            // Skipping the object would make it appear deleted, so the whole folder fails.
+            // An href that cannot be resolved fails the whole folder, because a skipped object
+            // would appear to have been deleted.
             let key = server
                 .resolve(&path, &one.href)
                 .map_err(|reason| SourceError::FolderUnreadable(reason.to_string()))?;

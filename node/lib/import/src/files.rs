@@ -59,7 +59,7 @@ pub struct FileSource {
 enum FolderLayout {
     Maildir(String),
     Mbox(String),
-    /// The messages with one label in a Google Takeout file.
+    /// The messages that have a particular Gmail label in a Google Takeout file.
     Label {
         file: String,
         label: String,

@@ -120,8 +120,8 @@ pub struct SourceFolder {
 /// A message, or an iCalendar or vCard document with one or more objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SourceItem {
-    /// An identifier that is unique within the folder, and is the same in every run whatever the
-    /// flags. A changed key costs a fetch but creates no duplicate.
+    /// An identifier that is unique within the folder and is the same in every run, even if the
+    /// flags change. If the key does change, the item is fetched again but is not imported twice.
     pub key: String,
     /// For objects, a value that changes with the content, such as an ETag or a hash. It is empty
     /// for messages.

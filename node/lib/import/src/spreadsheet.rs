@@ -3,8 +3,9 @@
 //! Every CSV export passes its cells through [`escape_formulas`], and the import reverses it with [`unescape_formulas`]. The web UI
 //! has the same rule in `escapeFormulas` (`node/web/src/shared/format.ts`).
 
-/// The exports separate fields with semicolons. A program that expects another separator ignores their quotation marks and starts a
-/// new cell after each of these characters.
+/// The characters after which a spreadsheet program may start a new cell. Exports separate fields
+/// with semicolons, and a program that expects another separator ignores the quotation marks around
+/// a field.
 const CELL_BREAKS: [char; 4] = [',', '\t', '\r', '\n'];
 /// A formula starts with one of these characters. East Asian locales also accept the full-width forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];

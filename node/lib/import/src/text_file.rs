@@ -105,9 +105,9 @@ fn decode_utf8(file: &[u8]) -> Option<String> {
 
 const CHARSET: &[u8] = b";CHARSET=";
 
-/// Returns the range of the CHARSET parameter in a line of an old vCard. The parameter is wrong
-/// once the file has been decoded, except for a quoted-printable value, for which this returns
-/// `None`.
+/// Returns the byte range of the CHARSET parameter in a line of an old vCard. The parameter no
+/// longer applies once the file has been converted to UTF-8. Returns `None` for a quoted-printable
+/// value, which is still in the declared charset.
 fn charset_parameter(line: &[u8]) -> Option<(usize, usize)> {
     let head = line.get(..line.iter().position(|byte| *byte == b':')?)?;
     let find =

@@ -91,7 +91,8 @@ struct AtSign {
 
 struct Group {
     start: usize,
-    /// The group's first member has angle brackets.
+    /// Whether the address of the group's first member is in angle brackets, which suggests that
+    /// the group name is really part of a display name.
     named: bool,
 }
 
@@ -148,8 +149,8 @@ impl AddressParser {
             let before = tokens.clone();
             match tokens.next() {
                 None | Some(Token::Special('>')) => break,
-                // The bracket was never closed. A source route also contains commas, but begins
-                // with `@`.
+                // A comma or semicolon means that the closing `>` is missing, so the address ends
+                // here. The exception is a source route, which contains commas and begins with `@`.
                 Some(Token::Special(',' | ';'))
                     if local.as_ref().is_none_or(|l: &String| !l.is_empty()) =>
                 {

@@ -10,7 +10,8 @@ use crate::fields::Fields;
 /// Maximum number of header bytes that are searched for a charset name. A message may have
 /// thousands of parts.
 const MAX_HEADER: usize = 16 << 10;
-/// The charsets that are decoded as Windows-1252.
+/// The Western charsets whose declaration is ignored, because the Windows-1252 fallback is used for
+/// them.
 const LATIN: [&str; 4] = ["us-ascii", "iso-8859-1", "iso-8859-15", "windows-1252"];
 
 /// Decodes the raw bytes of one header.

@@ -39,8 +39,8 @@ impl TransferEncoding {
     }
 }
 
-/// Writes a message or a body part: first the header fields in the order of the calls, and then
-/// the body, which returns the finished bytes.
+/// Writes a message or a body part. Header fields are written in the order of the calls. The final
+/// call adds the body and returns the finished bytes.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct MimeWriter(Vec<u8>);
@@ -132,7 +132,8 @@ impl MimeWriter {
 /// Formats a mailbox as `name <address>`. The name is arbitrary text and may be empty.
 pub fn format_mailbox(name: &str, address: &str) -> String {
     let name = single_line(name);
-    // `format_phrase` would decode text that looks like an encoded word.
+    // A name that looks like an encoded word is encoded here to preserve it literally, because
+    // `format_phrase` would decode it.
     let phrase = if name.contains("=?") { encode_words(&name) } else { format_phrase(&name) };
     if phrase.is_empty() { format!("<{address}>") } else { format!("{phrase} <{address}>") }
 }

@@ -139,7 +139,8 @@ impl DateParser {
                 (self.year, self.month, self.day) =
                     (year.parse().ok(), month.parse().ok(), day.parse().ok());
             }
-            // The form is `02.11.2026`. With slashes, the order of day and month is ambiguous.
+            // The form is `02.11.2026`. The same form with slashes is not accepted here, because
+            // its order of day and month is ambiguous.
             [day, month, year] if word.contains('.') && month.parse::<u32>().is_ok() => {
                 (self.day, self.month) = (day.parse().ok(), month.parse().ok());
                 self.year = full_year(year);

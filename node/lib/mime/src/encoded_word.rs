@@ -70,7 +70,8 @@ fn word(text: &str) -> Option<(EncodedWord<'_>, &str)> {
     // The charset may have a language suffix (RFC 2231 §5).
     let charset = charset.split('*').next()?;
     is_utf8(charset).then_some(()).or(charset_decoder(charset.as_bytes()).map(drop))?;
-    // The terminator is searched for last, because it may be far away.
+    // The closing `?=` may be far away, so it is searched for only after all cheaper checks have
+    // passed.
     let (data, after) = rest.split_once("?=")?;
     Some((EncodedWord { charset, base64, data }, after))
 }

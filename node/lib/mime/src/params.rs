@@ -124,7 +124,8 @@ impl<'a> ParamScanner<'a> {
             first = format!("{first}/{}", self.take_until(b"; \t,\"(/"));
         }
         if first.contains('=') {
-            // The main value is missing, and this is already a parameter.
+            // The main value is missing and this text is the first parameter, so the position is
+            // reset to read it again.
             self.at = start;
             return String::new();
         }

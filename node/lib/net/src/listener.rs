@@ -36,7 +36,8 @@ impl Listener {
         while let Some(accepted) = stop.run_until_cancelled(socket.accept()).await {
             match accepted {
                 Ok((stream, peer)) => {
-                    // Replies are small, and the client waits for each.
+                    // Nagle's algorithm is disabled because replies are small and the client waits
+                    // for each one.
                     let _ = stream.set_nodelay(true);
                     connections.spawn(handler(stream, peer));
                 }

@@ -94,8 +94,9 @@ impl LocalFolder {
         Self { root: root.into(), mount: mount.map(PathBuf::from), threads }
     }
 
-    /// Runs `work` with the canonical root and the relative path, if the root is available. The
-    /// root is never created, because it could end up on the node's own disk.
+    /// Runs `work` with the canonical root and the relative path, if the root is available. A
+    /// missing root is never created, because with its share unmounted it would end up on the
+    /// node's own disk.
     async fn run_blocking<T: Send + 'static>(
         &self,
         path: &str,

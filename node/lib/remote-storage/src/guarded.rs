@@ -37,8 +37,9 @@ fn check_file(path: &str) -> Result<()> {
 }
 
 impl<P> GuardedStorage<P> {
-    /// Runs a call with a timeout and one retry. All calls are idempotent, and an idle connection
-    /// may have been closed long ago.
+    /// Runs a call with a timeout, and retries it once if the storage is unavailable, because the
+    /// server may have closed an idle connection. The retry is safe because all calls are
+    /// idempotent.
     async fn call<T, F>(&self, limit: Duration, call: impl Fn() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
@@ -71,7 +72,7 @@ impl<P: RemoteStorage> RemoteStorage for GuardedStorage<P> {
 
     async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes> {
         check_file(path)?;
-        // Servers use signed offsets.
+        // Servers use signed 64-bit offsets, so both values are clamped to keep their sum in range.
         let offset = offset.min(i64::MAX as u64 / 2);
         let length = length.min(i64::MAX as u64 / 2);
         self.call(transfer_timeout(length), || self.backend.read_range(path, offset, length)).await

@@ -124,7 +124,8 @@ impl RemoteStorage for S3Storage {
                 .await?;
             if response.status() != StatusCode::OK {
                 let error = response_error(&format!("{folder}/"), &response);
-                // Callers treat a folder that is not found as empty.
+                // Callers treat `NotFound` as an empty folder. For the root, or partway through a
+                // listing, that would hide files, so the error is reported as a failure instead.
                 let must_exist = token.is_some() || folder.is_empty();
                 return Err(match error.kind {
                     StorageErrorKind::NotFound if must_exist => {

@@ -141,8 +141,8 @@ impl SmbConnection {
             let _ = self.client.delete_file(&self.tree, &temporary).await;
             return done;
         }
-        // SMB cannot flush a directory. Flushing the file under its new name also commits the file
-        // system's journal.
+        // SMB cannot flush a directory to make the rename durable. The file is flushed under its
+        // new name instead, which also commits the file system's journal.
         let (file, _) = self.tree.open_file_readwrite(self.client.connection_mut(), path).await?;
         let flushed = self.client.flush_file(&self.tree, file).await;
         flushed.and(self.tree.close_handle(self.client.connection_mut(), file).await)

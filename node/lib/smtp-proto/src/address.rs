@@ -175,7 +175,8 @@ fn domain(text: &str) -> Option<String> {
     let ascii = if text.is_ascii() {
         text.to_ascii_lowercase()
     } else {
-        // IDNA (RFC 5891) maps a homograph of a local domain to a different A-label.
+        // The domain is converted to A-labels (RFC 5891), in which a look-alike of a local domain
+        // differs from that domain.
         let name = Name::from_utf8(text).ok()?;
         name.to_ascii().trim_end_matches('.').to_ascii_lowercase()
     };

@@ -140,8 +140,8 @@ impl DataReader {
                 (DataState::Dot, b'\r') => self.state = DataState::DotCr,
                 (DataState::DotCr, b'\n') => return (input.len() - tail.len(), true),
                 (DataState::DotCr, _) => {
-                    // `.CR` without LF is a line that consists of a dot and has a non-standard line
-                    // ending.
+                    // A dot and a CR without LF do not end the message. They are kept as a line
+                    // that consists of a dot.
                     self.text.push_plain(b".");
                     self.text.push(b'\r');
                     self.state = DataState::Inside;
@@ -154,8 +154,9 @@ impl DataReader {
                 }
                 (DataState::BareStart, b'.') => self.state = DataState::BareDot,
                 (DataState::BareDot, _) => {
-                    // The first of two dots is dot-stuffing. A single dot is data from a client
-                    // that does not treat a bare LF as a line ending.
+                    // After a bare LF, two dots are dot-stuffing and become one. A single dot is
+                    // kept, because the client evidently does not treat a bare LF as a line ending
+                    // and has not stuffed it.
                     self.text.push_plain(b".");
                     self.state = DataState::Inside;
                     if byte != b'.' {
@@ -190,8 +191,9 @@ impl DataReader {
         self.tail.drain(..self.tail.len().saturating_sub(TAIL_LEN));
     }
 
-    /// Returns whether the last line is a dot that fails to end the data only because its line
-    /// endings are not CRLF. If the client sends nothing more, it is waiting for the reply.
+    /// Returns whether the input so far ends with a line that is a single dot, but with line
+    /// endings other than CRLF. This does not end the data, but a client that then sends nothing
+    /// more is waiting for a reply.
     pub fn has_bare_terminator(&self) -> bool {
         let is_end = |byte: &u8| matches!(byte, b'\r' | b'\n');
         let line = self.tail.iter().rposition(|byte| !is_end(byte)).unwrap_or(0);

@@ -82,7 +82,7 @@ replies! {
     ConfigurationError = 451, "4.3.5", "server configuration error, try again later";
     /// The disk is full.
     DiskFull = 452, "4.3.1", "the disk is full or does not work, try again later";
-    /// The user has reached the limit on held messages.
+    /// The user has reached the limit on messages that are held to be sent later.
     TooManyHeld = 452, "4.3.1", "too many of your messages wait to be sent later";
     /// The memory budget for incoming messages is exhausted.
     NoMemory = 452, "4.3.1", "too many messages at the moment, try again";
@@ -131,7 +131,7 @@ replies! {
     PasswordExpired = 535, "5.7.8", "the password has expired or must be changed: change it on the web pages first";
     /// The recipient is unknown.
     NoSuchMailbox = 550, "5.1.1", "no such mailbox";
-    /// The leaver policy rejects mail for this recipient.
+    /// The recipient has left the organisation, and the leaver policy rejects their mail.
     RecipientHasLeft = 550, "5.1.6", "this person has left, mail is no longer taken";
     /// The message failed DMARC, and the policy of the From domain is to reject it.
     DmarcRejected = 550, "5.7.1", "this domain wants mail refused that it has neither sent nor signed";

@@ -1,6 +1,6 @@
-//! Parses the replies of a next hop (RFC 5321 §4.2) within size limits. The three-digit code counts
-//! even if the lines are otherwise malformed, because a message whose acceptance is not understood
-//! would be sent repeatedly.
+//! Parses the replies of a next hop (RFC 5321 §4.2) within size limits. The three-digit code is
+//! used even if the reply is otherwise malformed, because failing to recognise an acceptance would
+//! cause the message to be sent again.
 
 /// Maximum size of a reply in bytes, over all its lines.
 const MAX_RESPONSE_SIZE: usize = 64 * 1024;
@@ -97,7 +97,8 @@ impl ResponseReader {
 
     /// Returns the part of a reply that was received before the connection failed or timed out.
     pub fn take_partial(&mut self, buffer: &mut Vec<u8>) -> Option<SmtpResponse> {
-        // The beginning of an unterminated line is sufficient.
+        // The unterminated last line is truncated and given a line ending, so that its reply code
+        // can be parsed.
         buffer.truncate(MAX_PARTIAL_LINE);
         if !buffer.is_empty() {
             buffer.push(b'\n');

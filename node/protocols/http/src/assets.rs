@@ -46,7 +46,8 @@ impl WebUi {
         let text_of = |name| String::from_utf8(lookup(name)?.data.into_owned()).ok();
         let admin_html = text_of("index.html")
             .unwrap_or_else(|| "<!doctype html><title>Posthouse</title>".to_owned());
-        // A binary without the web UI has only the placeholder page.
+        // A binary that was built without the web UI has neither file, so both pages fall back to
+        // the placeholder above.
         let webmail_html = text_of("mail.html").unwrap_or_else(|| admin_html.clone());
         Self { lookup, admin_html, webmail_html, gzip_cache: Mutex::default() }
     }
@@ -92,7 +93,8 @@ impl WebUi {
             UiRoute::Webmail => page(&self.webmail_html, &bootstrap_json()),
             UiRoute::Redirect(location) => {
                 let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-                // The redirect is temporary, because an update can be reverted.
+                // The redirect is temporary so that browsers do not cache it, because the server
+                // may be rolled back to a release with the old paths.
                 (StatusCode::FOUND, [(header::LOCATION, location + &query)]).into_response()
             }
         }
@@ -132,7 +134,8 @@ async fn asset(ui: &WebUi, name: &str, file: StaticFile, request: &HeaderMap) ->
     let cache_control = if name.starts_with("assets/") {
         "public, max-age=31536000, immutable"
     } else if name == "sw.js" || name.contains("manifest") {
-        // Browsers must notice an update immediately.
+        // The service worker and the manifest are revalidated on every use, so that browsers notice
+        // an update immediately.
         "no-cache"
     } else {
         "public, max-age=3600"

@@ -134,7 +134,8 @@ impl KdcProxy {
         *count <= MAX_REQUESTS_PER_WINDOW
     }
 
-    /// Returns the enabled source with this realm or, without a realm, the only enabled source.
+    /// Returns the enabled directory source that has this Kerberos realm. If no realm is given,
+    /// returns the enabled source if there is exactly one.
     fn source(&self, realm: Option<&str>) -> Option<Arc<SourceSpec>> {
         let sources = self.directory.sources();
         let mut enabled = sources.iter().filter(|source| source.enabled);

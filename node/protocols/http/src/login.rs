@@ -45,8 +45,9 @@ pub async fn verify_basic(
     }
 }
 
-/// Returns the actor that the mailbox audit log records for whatever the request moves or deletes.
-/// Only the command line can move or delete without an account.
+/// Returns the actor that the mailbox audit log records for items that the request moves or
+/// deletes. Without an account, the actor is "command line", because no other caller can move or
+/// delete items without one.
 pub fn audit_actor(
     directory: &Directory,
     account: Option<&Account>,

@@ -156,8 +156,8 @@ impl AppleProfile<'_> {
             .text("PayloadOrganization", self.organization())
     }
 
-    /// Returns a payload identifier. A device replaces a profile that has the same identifier, so
-    /// it differs between users, because one person can have two mailboxes.
+    /// Returns a payload identifier, which differs for each user. A device replaces a profile that
+    /// has the same identifier, and one person may install profiles for two mailboxes.
     fn identifier(&self, part: &str) -> String {
         let domain: Vec<&str> = self.domain.rsplit('.').collect();
         format!("{}.posthouse.{}.{part}", domain.join("."), self.uuid("profile")).to_lowercase()

@@ -42,8 +42,9 @@ const NEGOTIATE_PATH: &str = "/api/v1/session/negotiate";
 const MAX_HEADER_FIELDS: usize = 100;
 /// The maximum number of concurrent requests on one HTTP/2 connection.
 const MAX_STREAMS: u32 = 64;
-/// How long an HTTP/2 client may be silent before it is pinged. Each ping wakes a phone's radio,
-/// and [`TimeoutStream`] closes a fully idle connection much earlier.
+/// How long an HTTP/2 client may be silent before it is pinged. The interval is long because each
+/// ping wakes a phone's radio, and [`TimeoutStream`] already closes a fully idle connection much
+/// earlier.
 const PING_INTERVAL: Duration = Duration::from_secs(15 * 60);
 const PING_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long requests in progress may continue after shutdown starts.
@@ -172,9 +173,11 @@ impl Connection {
     }
 }
 
-/// Rejects oversized headers on every path except [`NEGOTIATE_PATH`]. Space for a ticket must be
-/// allowed before the path is known, so other requests that use it are rejected before any further
-/// work. This keeps an HTTP/2 connection from holding many large header blocks.
+/// Rejects oversized headers on every path except [`NEGOTIATE_PATH`].
+///
+/// The HTTP parser must allow room for a Kerberos ticket on every request, because it does not know
+/// the path in advance. Rejecting other large requests before any further work keeps an HTTP/2
+/// connection from holding many large header blocks.
 async fn limit_header_size(request: Request, next: Next) -> Response {
     let fields = request.headers().iter();
     let size: usize = fields.map(|(name, value)| name.as_str().len() + value.len()).sum();

@@ -69,8 +69,8 @@ pub(crate) enum UiRoute {
 }
 
 impl UiRoute {
-    /// Routes a path. `host` is the name that the browser used, which is the only one that works
-    /// until the node is in DNS.
+    /// Returns the route for a path. Redirects to another port use `host`, the name that the
+    /// browser requested, because no other name works until the node is in DNS.
     pub(crate) fn from_path(path: &str, port: Option<AdminPort>, host: &str) -> Self {
         let first = path.split('/').nth(1).unwrap_or_default();
         match port {

@@ -63,7 +63,8 @@ pub trait SessionBackend: Send + Sync {
     fn call(&self, request: Request) -> impl Future<Output = Result<Response, StoreError>> + Send;
     /// Returns the current time, for INTERNALDATE.
     fn now(&self) -> Timestamp;
-    /// Sends a request that the session can do without, and waits only briefly for a new leader.
+    /// Sends an optional request, whose failure does not stop the session. If the store has no
+    /// leader, this waits only briefly for a new one.
     fn call_with_short_timeout(
         &self,
         request: Request,
@@ -313,8 +314,8 @@ impl<P: SessionBackend> ImapSession<P> {
         Ok(action)
     }
 
-    /// Returns whether changes that could not be reported can be reported later, and if so
-    /// schedules another attempt.
+    /// Handles a failure to report mailbox changes to the client. Returns whether the session can
+    /// continue, and if so schedules another attempt to report them.
     fn try_defer_sync(&mut self, error: &CommandError) -> bool {
         let is_recoverable = !matches!(error, CommandError::Bye(_) | CommandError::Closed);
         if is_recoverable {

@@ -18,7 +18,8 @@ use crate::{
 /// Name prefixes of the properties that the attendee controls.
 const PERSONAL: [&str; 5] =
     ["CATEGORIES", "COLOR", "X-APPLE-TRAVEL-", "X-MOZ-LASTACK", "X-MOZ-SNOOZE-TIME"];
-/// Properties that state whether the attendee is busy. Like the participation status, they apply to one particular time.
+/// The properties that state whether the attendee is busy. Like the participation status, they are
+/// kept only as long as the organizer does not reschedule the event.
 const AVAILABILITY: [&str; 2] = ["TRANSP", "X-MICROSOFT-CDO-BUSYSTATUS"];
 
 fn is_personal(line: Property<'_>) -> bool {
@@ -74,7 +75,8 @@ fn copy_settings(
     let is_kept = |line: Property<'_>| is_personal(line) || (keeps_reply && is_availability(line));
     for line in before.part.properties().filter(|line| is_kept(*line)) {
         if is_availability(line) {
-            // The two properties must not contradict each other.
+            // Both availability properties are removed, so that the organizer's value in one cannot
+            // contradict the attendee's value in the other.
             AVAILABILITY.iter().for_each(|name| part.remove_property(name));
         } else {
             part.remove_property(line.name());
@@ -106,9 +108,11 @@ fn settings(item: &MeetingItem<'_>, owner: CalendarOwner<'_>) -> impl PartialEq 
     (lines, alarms, status.map(String::from), strictness(item.part))
 }
 
-/// Recreates, from the updated master component, the overrides that exist only to hold the attendee's settings for one instance.
+/// Recreates, from the updated master component, the overrides that exist only to hold the
+/// attendee's settings for one instance.
 ///
-/// `new` is the message without alarms. The instances for which `is_replaced_draft` holds are skipped.
+/// `new` is the message without alarms. An instance is skipped if `is_replaced` returns true for
+/// its recurrence ID.
 pub(super) fn recreate_overrides(
     (message, new): (&Meeting<'_>, &Calendar<'_>),
     stored: &Meeting<'_>,
@@ -139,8 +143,8 @@ pub(super) fn recreate_overrides(
     stored.items.iter().filter_map(recreate).take(capacity).collect()
 }
 
-/// Adds the attendee's own EXDATEs to the master component in `new`, and returns their recurrence IDs. An instance that the organizer has
-/// moved or excluded is no longer the attendee's exclusion.
+/// Adds the EXDATEs that the attendee has set to the master component in `new`, and returns their
+/// recurrence IDs. An EXDATE is dropped if the organizer has since moved or excluded that instance.
 pub(super) fn keep_exdates(
     (message, new): (&Meeting<'_>, &mut Calendar<'_>),
     stored: &Meeting<'_>,

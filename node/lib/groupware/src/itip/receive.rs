@@ -164,7 +164,8 @@ fn is_duplicate(message: &Meeting<'_>, stored: &Meeting<'_>) -> bool {
             _ => known.is_equivalent(item) && item.timing.excluded.iter().all(is_excluded),
         }
     };
-    // The contents are compared only if the object has no digests, because a client has created or rewritten it.
+    // The recorded digests of earlier messages normally decide. An object that a client has created
+    // or rewritten has no digests, so its content is compared with the message instead.
     state::was_received(stored.calendar, message.calendar).unwrap_or_else(|| {
         let attendees = super::attendees(stored.calendar);
         let is_listed = |address: &String| attendees.binary_search(address).is_ok();
@@ -179,7 +180,8 @@ fn apply_request(
     sender: &str,
     owner: CalendarOwner<'_>,
 ) -> Result<Vec<u8>, IgnoreReason> {
-    // The owner's own invitation comes back when a mailing list is invited.
+    // An organizer who invites a mailing list can receive their own invitation, which must not
+    // change their calendar.
     if owner.has_address(message.organizer.as_ref()) {
         return Err(IgnoreReason::Unchanged);
     }
@@ -207,7 +209,8 @@ fn apply_request(
         return Ok(finalise(new, message, None, owner));
     };
     let is_duplicate = is_duplicate(message, stored);
-    // A cancellation wins a tie.
+    // If SEQUENCE and DTSTAMP are equal, the stored version is kept when the message is a duplicate
+    // or the stored version is cancelled.
     let is_known = |item: &MeetingItem<'_>, known: &MeetingItem<'_>| {
         is_tie(item, known) && (is_duplicate || known.is_cancelled)
     };
@@ -231,7 +234,9 @@ fn replace_series<'c>(
     owner: CalendarOwner<'_>,
 ) -> Vec<u8> {
     let before = stored.master();
-    // An override from the same second arrived in a message of its own, unless the stored master component is from that second too.
+    // A stored override with the same DTSTAMP as this message arrived in a separate message, so it
+    // counts as later. The exception is a stored master component with that DTSTAMP too, with which
+    // the override may have arrived.
     let sent = dtstamp(series.part);
     let keeps_ties = !sent.is_empty() && before.is_none_or(|old| dtstamp(old.part) != sent);
     let is_later = |stamp: String| stamp > sent || (keeps_ties && stamp == sent);
@@ -503,12 +508,14 @@ fn is_outdated(
         Some(id) if known.recurrence_id.is_none() => start.is_some_and(|(at, _)| at != id),
         _ => start.is_some() && start != known.timing.start,
     };
-    // A reply for the series does not supersede an earlier reply for one instance.
+    // The stored timestamp counts only if it belongs to the same component, so that a later reply
+    // for the series does not make a reply for one instance outdated.
     let recorded = stored_attendee
         .parameter(REPLY_STAMP)
         .filter(|_| reply.recurrence_id == known.recurrence_id)
         .unwrap_or_default();
-    // SEQUENCE alone is not conclusive, because some clients increment it on every save.
+    // Some clients increment SEQUENCE on every save, so a lower SEQUENCE makes the reply outdated
+    // only if the start time differs too.
     dtstamp(reply.part).as_str() < recorded.split('-').next().unwrap_or_default()
         || (reply.sequence < known.sequence && is_other_time)
 }

@@ -15,7 +15,8 @@ use crate::{
     time_zone::TimeZones,
 };
 
-/// The DTSTAMP of the last message sent. It is recorded only if it is ahead of the clock.
+/// The DTSTAMP of the last iTIP message sent for this object. It is recorded only if it was in the
+/// future when the message was sent; see [`with_last_sent`].
 const LAST_SENT: &str = "X-POSTHOUSE-LAST-SENT";
 /// Digests of the most recent REQUEST messages that were applied, oldest first.
 const RECEIVED: &str = "X-POSTHOUSE-RECEIVED";
@@ -36,10 +37,11 @@ pub fn next_stamp(stored: Option<&Calendar<'_>>, owner: CalendarOwner<'_>) -> i6
     CalendarOwner { previous_stamp, ..owner }.stamp()
 }
 
-/// Returns `object` with a record that messages with the DTSTAMP `stamp` were sent, or `None` if no change is needed.
+/// Returns `object` with a record that messages with the DTSTAMP `stamp` were sent, or `None` if no
+/// change is needed.
 ///
-/// A DTSTAMP that is not ahead of `now` needs no record, because the modification time of the object bounds it. The client's bytes are thus
-/// usually stored unchanged.
+/// Only a DTSTAMP after `now` is recorded. Otherwise the object's modification time already serves
+/// as an upper bound for it, so the client's bytes are usually stored unchanged.
 pub fn with_last_sent(object: &Calendar<'_>, stamp: i64, now: i64) -> Option<Vec<u8>> {
     (stamp > now && last_sent(object) < Some(stamp)).then(|| {
         let mut changed = object.editable();
@@ -77,7 +79,8 @@ pub(super) fn record_received(
     new.tree.set_property(RECEIVED, &digests.join(" "));
 }
 
-/// Returns the FNV-1a hash of the components. Only the organizer could exploit a collision, and only to suppress their own update.
+/// Returns the FNV-1a hash of the message's components. The hash need not be cryptographic: only
+/// the organizer could exploit a collision, and only to suppress their own update.
 fn digest(message: &Calendar<'_>) -> String {
     let bytes = message.items().flat_map(|item| item.0.to_bytes());
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);

@@ -165,7 +165,7 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
         },
         write: |line, old, new| {
             rename_for_kind(line, (old, new), ("logo", "LOGO"), "PHOTO");
-            // The parameters describe the previous image.
+            // The parameters are removed because they describe the image that is being replaced.
             line.params.clear();
             set_value(line, uri(&new["uri"])?);
             Ok(())
@@ -247,8 +247,8 @@ pub(super) fn read_components(value: &str, layout: Layout) -> Vec<Value> {
     layout.iter().filter_map(component).collect()
 }
 
-/// Builds a structured value. Components without a position of their own are added to the surname
-/// or the street.
+/// Builds the semicolon-separated value of N or ADR from JSContact components. A component for
+/// which vCard has no field is added to the surname or the street.
 pub(super) fn join_components(components: &Value, layout: Layout) -> ValueResult<String> {
     let mut all = vec![Vec::new(); layout.len()];
     for component in list(components)?.iter().filter(|one| one["kind"] != "separator") {

@@ -66,7 +66,8 @@ const SIMPLE_PROPERTIES: [(&str, &str, ValueType, Option<&str>); 9] = [
     ("percentComplete", "PERCENT-COMPLETE", ValueType::Integer(100), Some("VTODO")),
 ];
 
-/// The iCalendar properties that duplicate a JSCalendar property and become stale when it changes.
+/// Pairs of a JSCalendar property and a second iCalendar property that repeats its information.
+/// That second property is removed when the JSCalendar property changes, because it would be stale.
 const REDUNDANT_PROPERTIES: [(&str, &str); 3] = [
     ("description", "X-ALT-DESC"),
     ("freeBusyStatus", "X-MICROSOFT-CDO-BUSYSTATUS"),

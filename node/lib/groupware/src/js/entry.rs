@@ -155,7 +155,8 @@ impl<'c> CalendarEntry<'c> {
         set_non_empty(record, "recurrenceIdTimeZone", self.time_format.zone_name());
     }
 
-    /// Returns the start and end that the record states, even if that instance is excluded.
+    /// Returns the start and end of the base component, even if that instance is excluded from the
+    /// recurrence set.
     pub fn time_range(&self) -> Option<TimeRange> {
         let (start, length) = start_and_duration(self.base.1, &self.reader)?;
         let from = self.reader.to_utc(&start);
@@ -214,7 +215,8 @@ impl<'c> CalendarEntry<'c> {
         component::write(part, (&old, record), zones, now)?;
         let differs = |name: &str| old[name] != record[name];
         let rule = &record["recurrenceRule"];
-        // UNTIL must have the same value type as DTSTART.
+        // UNTIL must have the same value type as DTSTART, so a rule with UNTIL is also rewritten
+        // when the time zone or the all-day setting changes.
         let is_format_changed = differs("timeZone") || differs("showWithoutTime");
         if differs("recurrenceRule") || is_format_changed && !rule["until"].is_null() {
             let line = match rule {

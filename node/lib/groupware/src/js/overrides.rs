@@ -51,8 +51,8 @@ fn apply_patch(record: &mut Value, patch: &Map<String, Value>) {
     }
 }
 
-/// A requested override: its original key and its patch. The patch is `None` if the instance is
-/// excluded.
+/// An entry of `recurrenceOverrides` in an update: the recurrence ID as the client sent it, and the
+/// patch. The patch is `None` if the instance is excluded.
 type RequestedOverride<'v> = (i64, Option<&'v Map<String, Value>>);
 
 fn parse_overrides(overrides: &Value) -> ValueResult<BTreeMap<i64, RequestedOverride<'_>>> {

@@ -58,7 +58,7 @@ pub struct CardSearchText {
     pub kind: String,
     /// The UIDs of a group's members.
     pub members: Vec<String>,
-    /// One line for each [`CardField`], with tabs between its values.
+    /// The text to search: one line for each [`CardField`], with tabs between the field's values.
     text: String,
 }
 

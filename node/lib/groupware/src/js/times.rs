@@ -242,7 +242,8 @@ pub(super) fn write(
     let moment = length.end_from(start, clock.to_utc(start, zones), clock, zones);
     let end =
         if time_format.is_date { start + length.days * DAY } else { clock.to_local(moment, zones) };
-    // DTEND cannot express nominal days, or the second occurrence of an ambiguous local time.
+    // DURATION is written instead of DTEND if the duration has nominal days, or if the event ends
+    // in the repeated hour of a daylight saving change. DTEND can express neither.
     let fits_dtend = time_format.is_date || length.days == 0 && clock.to_utc(end, zones) == moment;
     let has_end = fits_dtend && !has_length && length != EventDuration { days: 0, seconds: 0 };
     time_format.write_time(part, "DTEND", has_end.then_some(end), &zone);

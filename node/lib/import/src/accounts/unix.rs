@@ -22,8 +22,8 @@ fn is_name(text: &str) -> bool {
     !text.is_empty() && !text.contains(|c: char| c.is_whitespace() || ";,|\":".contains(c))
 }
 
-/// Parses the text if its first line and most other lines have one of the formats. The header line
-/// of a CSV table does not.
+/// Parses the text as a passwd file or an alias file, if its first line and most other lines have
+/// that format. Checking the first line rules out CSV files, whose header line has neither format.
 pub(super) fn parse(text: &str) -> Option<ImportedAccounts> {
     let lines = logical_lines(text);
     let fit = |fits: fn(&str) -> bool| {
@@ -116,7 +116,8 @@ fn parse_alias(line: &str) -> Option<Option<ImportedList>> {
     };
     let name =
         if name.starts_with('@') { format!("*{name}") } else { name.to_owned() }.to_lowercase();
-    // A pipe command may contain spaces.
+    // Targets are separated by commas or spaces, except that a pipe command (`|command`) may
+    // contain spaces and stays whole.
     let parts = targets.split(',').map(|part| part.trim().trim_matches('"')).flat_map(|part| {
         match part.starts_with('|') {
             true => vec![part],

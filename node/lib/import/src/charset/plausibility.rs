@@ -45,7 +45,7 @@ impl Implausibility {
             }
             (earlier, before) = (before, c);
         }
-        // Quotation marks come in pairs.
+        // Quotation marks normally come in pairs, so an odd number of them is penalised.
         sum.unlikely += 3 * (quotes % 2);
         for word in text.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_ascii()) {
             if word.chars().count() > 2 && word.chars().all(|c| !c.is_ascii() && is_latin(c)) {
@@ -79,13 +79,15 @@ impl CharContext {
         let rarely = |rare: bool| if rare { Implausibility::RARE } else { Implausibility::NONE };
         match c {
             '\u{fffd}' | '\u{80}'..='\u{9f}' => Implausibility { unlikely: 10, rare: 0 },
-            // Ordinal indicators occur as in Mª and 5º.
+            // An ordinal indicator is plausible only at the end of a word, after a consonant or a
+            // digit, as in Mª and 5º.
             'ª' | 'º' => is(after.is_some() || !(is_consonant(before) || self.follows_digit)),
             'µ' | 'ﬁ' | 'ﬂ' => Implausibility::WRONG,
             '\u{a0}' => rarely(is_lower(before) && is_lower(after)),
             '‘' => is(before.is_some()),
-            // O’Brien is common. The same bytes as l’Est, Sa’id and Luca’s read líEst, Saíid and
-            // Lucaís in Mac Roman.
+            // An apostrophe between lower-case letters is plausible only in patterns such as l’Est,
+            // Sa’id and Luca’s, which Mac Roman would decode as líEst, Saíid and Lucaís. An
+            // apostrophe before a capital, as in O’Brien, is common.
             '’' if is_lower(before) && is_lower(after) => {
                 let known = self.first
                     || (is_vowel(before) && is_vowel(after))
@@ -129,8 +131,9 @@ impl CharContext {
         sum
     }
 
-    /// Scores a letter by whether languages use it in this position. Most of the pairs share one
-    /// byte value in the Western and Central European code pages: è and č, ø and ř, ñ and ń.
+    /// Scores a letter by whether any language uses it in this position. This mainly distinguishes
+    /// letters that have the same byte value in the Western and Central European code pages, such
+    /// as è and č, ø and ř, or ñ and ń.
     fn score_position(&self, c: char) -> Implausibility {
         let (before, after) = (self.before.map(to_lower), self.after.map(to_lower));
         let next = |among: &str| after.is_some_and(|after| among.contains(after));

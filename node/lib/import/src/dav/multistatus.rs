@@ -10,7 +10,7 @@ pub(crate) struct DavResource {
     pub(super) href: String,
     pub(super) is_collection: bool,
     pub(super) is_principal: bool,
-    /// This is set for calendars and address books.
+    /// The type of the collection, if the resource is a calendar or an address book.
     pub(super) role: Option<FolderRole>,
     /// The collection belongs to another user and is only shared with this one.
     pub(super) is_shared: bool,

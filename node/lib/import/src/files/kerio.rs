@@ -28,7 +28,8 @@ fn parse_record(text: &str) -> Option<(u32, IndexRecord)> {
         text.split_ascii_whitespace().find_map(|word: &str| word.strip_prefix::<char>(letter))
     };
     let number = |letter| u32::from_str_radix(word(letter)?, 16).ok();
-    // The remaining bit is undocumented. Interpreting it as \Deleted could lose mail.
+    // Only the documented flag bits are imported. The remaining bit is ignored, because
+    // interpreting it as \Deleted could lose mail.
     let known =
         SourceFlags::SEEN | SourceFlags::ANSWERED | SourceFlags::FLAGGED | SourceFlags::DRAFT;
     let flags = SourceFlags { system: number('F')?.to_le_bytes()[0] & known, keywords: Vec::new() };

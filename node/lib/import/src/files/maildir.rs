@@ -14,8 +14,9 @@ const FLAG_LETTERS: [(char, u8); 5] = [
     ('S', SourceFlags::SEEN),
     ('T', SourceFlags::DELETED),
 ];
-/// The characters that can precede `2,`. Windows forbids colons in file names, so network shares
-/// and archive tools substitute other characters.
+/// The characters that can separate the unique name from the flags, as the colon does in
+/// `name:2,S`. Windows forbids colons in file names, so network shares and archive tools substitute
+/// other characters.
 const INFO_SEPARATORS: [char; 6] = [':', ';', '!', '_', '\u{f022}', '\u{f03a}'];
 
 /// The keywords of a folder, indexed by flag letter.
@@ -86,8 +87,9 @@ impl MaildirKeywords {
         if letters.contains('P') && !flags.keywords.iter().any(|word| word == "$Forwarded") {
             flags.keywords.push("$Forwarded".to_owned());
         }
-        // The earlier of the two times is used. A copied file has a later modification time than
-        // its name says, and a message appended over IMAP has an earlier one.
+        // The arrival time is the earlier of the timestamp in the file name and the modification
+        // time. Copying a file makes its modification time too late, while a message appended over
+        // IMAP has its original date only in the modification time.
         let digits = unique.split('.').next().filter(|digits| (9..=10).contains(&digits.len()));
         let named = digits.and_then(|digits| digits.parse().ok());
         let received = named.into_iter().chain(file.modified).min();

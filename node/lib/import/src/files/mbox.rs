@@ -19,8 +19,9 @@ use crate::{
     text::{lines, to_crlf},
 };
 
-/// The start of the separator line in exported files. Three lines with the flags follow, and then
-/// the unchanged message, so that status fields that a sender supplied are not mistaken for flags.
+/// The start of the separator line in files that this server exports. Exactly three lines with the
+/// flags follow it, and then the unchanged message. This fixed layout keeps status fields that a
+/// sender put in the message from being mistaken for flags.
 const EXPORT_FROM_LINE: &str = "From export@posthouse.invalid ";
 /// The number of bytes needed to decide whether a message begins at a position.
 const LOOKAHEAD: usize = 1200;
@@ -78,8 +79,8 @@ fn from_line_time(line: &[u8]) -> Option<i64> {
     Date::parse(time).map(Date::seconds)
 }
 
-/// Returns whether the `From ` line at the start of `rest` begins a message. Not all programs quote
-/// such lines in the body.
+/// Returns whether the `From ` line at the start of `rest` begins a message. It may instead be body
+/// text, because not all programs quote such lines with `>`.
 fn is_separator(rest: &[u8], after_blank: bool) -> bool {
     let mut lines = lines(&rest[..rest.len().min(LOOKAHEAD)]);
     let (line, next) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
@@ -108,8 +109,8 @@ fn find_separator(bytes: &[u8], is_last: bool) -> Result<usize, usize> {
     if is_last { Ok(bytes.len()) } else { Err(bytes.len()) }
 }
 
-/// Returns the end of a message according to its `Content-Length`. `bytes` extends to the next
-/// apparent separator line.
+/// Returns the offset at which a message ends according to its `Content-Length` field. `bytes`
+/// holds the message up to the next line that looks like a separator.
 fn content_length_end(bytes: &[u8]) -> Option<usize> {
     let first =
         lines(bytes).next().filter(|line| !line.starts_with(EXPORT_FROM_LINE.as_bytes()))?.len();
@@ -268,7 +269,8 @@ impl MboxScanner {
         }
         let first = lines(bytes).next().unwrap_or_default();
         let folders = if is_gmail(first) { gmail_labels::folders(&mut status) } else { Vec::new() };
-        // In Thunderbird's separator lines, the time is when the file was last written.
+        // Thunderbird's separator lines (`From - `) hold the time when the file was last written,
+        // so that time is not used as the arrival time.
         let received = from_line_time(first).filter(|_| !first.starts_with(b"From - "));
         let hash = super::content_hash(&message);
         let count = self.counts.entry(hash.clone()).or_default();

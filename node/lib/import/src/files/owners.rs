@@ -44,9 +44,11 @@ pub(super) struct UserRoot {
     pub(super) entry: StorageEntry,
 }
 
-/// Returns the directories and files of a user. `anna@x.test` also matches the name `anna`, and
-/// `anna` matches that name in a domain if there is only one such domain. Anything that could also
-/// belong to one of `other_users` is excluded.
+/// Returns the directories and files of a user.
+///
+/// The user `anna@x.test` also gets files that are named just `anna`. The user `anna` also gets
+/// those of `anna` in a domain, if only one domain has that name. Anything that could also belong
+/// to one of `other_users` is excluded.
 pub(super) async fn find_roots(
     storage: &dyn RemoteStorage,
     user: &str,
@@ -161,7 +163,8 @@ impl OwnerSearch<'_> {
         if is_container {
             return Ok(true);
         }
-        // A user name such as `anna.berg` also looks like a domain.
+        // A user name such as `anna.berg` also looks like a domain, so the directory counts as a
+        // domain only if one of its subdirectories looks like a user's mailbox.
         let is_users_own =
             |name: &str| name.starts_with('.') || detect::is_mail_root(name) || name == "Takeout";
         for child in entries

@@ -134,7 +134,9 @@ pub(super) async fn unpack(
         .map_err(failed)?;
     }
     file.flush().await.map_err(failed)?;
-    // The options select one file per item, deleted items too, UTF-8 and a single process. `-b` would discard RTF-only bodies.
+    // The options request one file per item (`-e`), deleted items too (`-D`), UTF-8 (`-8`) and a
+    // single process (`-j 0`). `-b` is not used, because it would discard bodies that exist only as
+    // RTF.
     let running = command().args(["-e", "-D", "-8", "-j", "0", "-o"]).args([&out, &copy]).output();
     let running = async {
         tokio::select! {
@@ -186,7 +188,8 @@ fn collect(
         if kind.is_dir() && path.len() < MAX_DEPTH {
             collect(&entry.path(), &[path, &[name]].concat(), all)?;
         } else if kind.is_file() && role(&extension).is_some() {
-            // The first level is the name of the PST file itself.
+            // The first directory level is named after the PST file itself, so it is removed from
+            // the paths of the folders below it.
             let path = path.get(usize::from(path.len() > 1)..).unwrap_or_default();
             all.entry((path.to_vec(), extension)).or_default().push(entry.path());
         }
@@ -214,8 +217,9 @@ pub(super) fn read(file: &Path) -> io::Result<(SourceItem, Bytes)> {
 
 /// Returns the key, the flags and the content of a message that readpst wrote.
 ///
-/// The key is the hash of the message without its RTF bodies, which is what `readpst -b` writes. Stored migration state contains
-/// such keys, and they do not depend on how RTF is converted, so a later run never imports a message a second time.
+/// The key is the hash of the message without its RTF bodies, that is, in the form that
+/// `readpst -b` writes. Stored migration state identifies messages by this key. Because the key
+/// does not depend on how RTF is converted, a later run never imports a message a second time.
 pub(super) fn message(bytes: &[u8]) -> (String, SourceFlags, Bytes) {
     let (mut normalized, mut from) = (Vec::with_capacity(bytes.len()), 0);
     let mut numbers = std::collections::HashMap::new();
@@ -256,7 +260,8 @@ pub(super) fn message(bytes: &[u8]) -> (String, SourceFlags, Bytes) {
 struct RtfBody {
     /// The position of the part, including the boundary delimiter that precedes it.
     range: Range<usize>,
-    /// This is empty if the message has another body. Otherwise it is the converted body followed by the original part.
+    /// The bytes that replace the part: nothing if the message has another body, and otherwise the
+    /// converted body followed by the original part.
     replacement: Vec<u8>,
 }
 
@@ -308,8 +313,9 @@ fn has_body_text(message: &[u8], part: &BodyPart) -> bool {
     }
 }
 
-/// Normalises a calendar or contact file. readpst stamps each event with the current time, and uses
-/// a number as its UID that events in other files also have.
+/// Normalises a calendar or contact file that readpst wrote. DTSTAMP and UID are replaced with
+/// values derived from the content, because readpst writes the current time as DTSTAMP, and as UID
+/// a number that is not unique across PST files.
 pub(super) fn normalize_object(bytes: &[u8]) -> Bytes {
     let text = String::from_utf8_lossy(bytes);
     let value =

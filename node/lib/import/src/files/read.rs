@@ -47,7 +47,8 @@ async fn files_in(
             .into_iter()
             .filter(|one| one.kind != StorageEntryKind::Folder && !names::is_hidden(&one.name))
             .collect()),
-        // Copying tools may omit empty directories.
+        // A missing directory is treated as empty, because copying tools may omit empty
+        // directories.
         Err(error) if error.kind == StorageErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => Err(to_source_error(error)),
     }

@@ -60,8 +60,9 @@ impl StatusHeaders {
                 name if DISCARDED_FIELDS.contains(&name) => {}
                 _ => continue,
             }
-            // Clients write the expunge mark at the top. Below a Received field, it arrived with
-            // the message, from another user's file or from the sender.
+            // Clients write their status fields at the top of the header. An expunge mark below a
+            // Received field arrived with the message, from another user's file or from the sender,
+            // so it is ignored.
             if is_after_received {
                 status.is_expunged = was_expunged;
             }

@@ -34,7 +34,7 @@ struct WalkPosition {
     file: String,
     /// The corresponding folder name, level by level.
     path: Vec<String>,
-    /// Only wrapper directories lie above this one.
+    /// Whether this is the top of the user's files, not counting enclosing `Takeout` directories.
     is_top: bool,
     depth: usize,
 }
@@ -96,7 +96,8 @@ impl FolderWalker<'_> {
                 (path, FolderRole::Inbox)
             }
             _ if role.is_mail() => (path, role),
-            // Calendars and address books have no hierarchy.
+            // Calendars and address books cannot be nested, so only the last level of the path is
+            // kept.
             _ => (path[path.len() - 1..].to_vec(), role),
         };
         self.files.layouts.insert(key.clone(), layout);
@@ -111,7 +112,8 @@ impl FolderWalker<'_> {
                 ));
             }
             let entries = self.files.storage.list(&at.file).await.map_err(to_source_error)?;
-            // Object storage and many copying tools omit empty directories.
+            // Object storage and many copying tools omit empty directories, so a directory with a
+            // typical Maildir name counts as a Maildir even if it has only `new`.
             let own = at.file.rsplit('/').next().unwrap_or_default();
             let has_maildir_name = own.starts_with('.') || own.eq_ignore_ascii_case("maildir");
             let is_maildir =
@@ -166,7 +168,8 @@ impl FolderWalker<'_> {
         is_maildir: bool,
         is_kerio: bool,
     ) -> Result<(), SourceError> {
-        // Next to an inbox, `Mail` is an ordinary folder.
+        // A top-level directory such as `Mail` normally holds all folders and adds no level to
+        // their names. Next to an inbox, it is an ordinary folder instead.
         let has_inbox =
             is_maildir || entries.iter().any(|entry| entry.name.eq_ignore_ascii_case("inbox"));
         for entry in entries.iter().filter(|entry| entry.kind == StorageEntryKind::Folder) {
@@ -178,8 +181,8 @@ impl FolderWalker<'_> {
                 "courierimapkeywords" | "courierimaphieracl" => continue,
                 "__MACOSX" | "__keriomapi__STORE" => continue,
                 kerio::MESSAGES_DIR if is_kerio => continue,
-                // The directory is internal to Kerio, unless it is a user's folder with such a
-                // name.
+                // A directory whose name begins with `#` is internal to Kerio and is skipped,
+                // unless it has a message directory and is therefore a user's folder.
                 _ if is_kerio && name.starts_with('#') => {
                     if !detect::has_any_subfolder(&*storage, &file, &[kerio::MESSAGES_DIR]).await? {
                         continue;
@@ -241,7 +244,8 @@ impl FolderWalker<'_> {
                 "pst" | "ost" => (at.path.clone(), true),
                 "mbox" | "mbx" => (child_path(&at.path, stem), true),
                 _ if is_apple && entry.name == "mbox" => (at.path.clone(), true),
-                // Thunderbird keeps an index file next to each mbox file.
+                // Any other file is known to be an mbox file if Thunderbird's `.msf` index file
+                // lies next to it.
                 _ => (child_path(&at.path, &entry.name), has(format!("{}.msf", entry.name))),
             };
             let file = join(&at.file, &entry.name);
@@ -292,7 +296,8 @@ impl FolderWalker<'_> {
             read_head(&*self.files.storage, file).await?
         };
         match mbox::first_message_offset(&head) {
-            // The whole file would be parsed as the separator line.
+            // A file with bare CR line endings is rejected, because all of it would be parsed as
+            // one separator line.
             _ if head.starts_with(b"From ") && head.contains(&b'\r') && !head.contains(&b'\n') => {
                 let reason =
                     "Its lines end with CR alone, as on old Macs. Save it with LF or CR LF";
@@ -300,7 +305,8 @@ impl FolderWalker<'_> {
             }
             Some(at) if mbox::is_gmail(&head[at..]) => {
                 let mut scan = super::scan_mbox(&*self.files.storage, file).await?;
-                // Messages that Google did not write have no labels, as in concatenated files.
+                // A concatenated file can contain messages that are not from Google and have no
+                // labels. They go to the folder for unlabelled messages.
                 for found in scan.items.iter_mut().filter(|found| found.folders.is_empty()) {
                     found.folders.push(gmail_labels::UNLABELLED_FOLDER.to_owned());
                 }

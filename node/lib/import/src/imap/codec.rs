@@ -266,7 +266,8 @@ fn parse_quoted(rest: &[u8]) -> (Vec<u8>, usize) {
 /// request.
 pub(super) struct ImapCommand {
     pub lines: Vec<Zeroizing<Vec<u8>>>,
-    /// A password whose digest with the next challenge is sent as the last line.
+    /// The password for a challenge-response login. If it is set, the last line sent is the digest
+    /// of this password and the server's challenge.
     pub digest_password: Option<Zeroizing<String>>,
 }
 

@@ -76,7 +76,8 @@ impl ImapConnection {
                 let reason = format!("{host} has no STARTTLS, so no password was sent: try TLS");
                 return Err(SourceError::Permanent(reason));
             }
-            // Everything that was received in clear text is discarded.
+            // The connection state is created again, which discards everything that was received
+            // before TLS.
             connection = Self::new(Box::new(
                 net::start_tls(connection.stream, host, pin).await.map_err(to_source_error)?,
             ));

@@ -61,7 +61,8 @@ impl ImapAccount {
         has_capability: impl Fn(&str) -> bool,
     ) -> Result<Vec<ImapCommand>, SourceError> {
         let login = self.login.as_str();
-        // LOGIN has no defined charset, but is otherwise the method that servers support best.
+        // Servers support LOGIN best, but it has no defined charset, so AUTHENTICATE PLAIN is
+        // preferred for non-ASCII credentials.
         let is_ascii = login.is_ascii() && secret.is_ascii();
         Ok(match &self.method {
             LoginMethod::Password

@@ -100,7 +100,8 @@ fn parse_element(tokens: &mut Tokens<'_>) -> Option<(Element, Terminator)> {
         (gap, after_quotes) = (false, matches!(token, Token::Quoted(_)));
     };
     let element = match angle {
-        // An address in the display name is typical of phishing, but is also legal and common.
+        // The address in angle brackets is accepted even if the display name contains another
+        // address. That is typical of phishing, but it is also legal and common.
         Some(address) => Element::Address(address),
         None if words == 0 => Element::Empty,
         None if end == Terminator::Colon => Element::Phrase,

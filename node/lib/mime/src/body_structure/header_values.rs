@@ -36,7 +36,8 @@ pub(super) struct HeaderValues<'a> {
     header: &'a [u8],
     charset: HeaderDecoder<'a>,
     budget: &'a mut TextBudget,
-    /// No limit has cut short the type, the disposition or the transfer encoding.
+    /// Whether the media type, the disposition and the transfer encoding were read without being
+    /// truncated by a limit.
     is_complete: bool,
 }
 

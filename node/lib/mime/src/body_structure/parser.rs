@@ -35,7 +35,7 @@ struct MimeParser<'a> {
     outer: &'a [u8],
     /// The boundaries of the enclosing multiparts, outermost first.
     boundaries: Vec<Vec<u8>>,
-    /// No part, and nothing that identifies a part, has been skipped so far.
+    /// Whether every part so far has been parsed, including its type, name and encoding.
     is_complete: bool,
 }
 
@@ -58,7 +58,7 @@ struct HeaderSpan {
     start: usize,
     body: usize,
     line: u32,
-    /// This is set if the part ended inside its header.
+    /// The end of the part, if the part ended inside its header.
     end: Option<PartEnd>,
 }
 
@@ -96,12 +96,14 @@ impl MimeParser<'_> {
         if part.message.is_none() && part.children.is_empty() {
             let is_too_deep =
                 depth >= MessageStructure::MAX_DEPTH && (is_multipart || part.kind == "message");
-            // RFC 2045 §6.4 forbids encoding a multipart, but a client may decode it and find parts.
+            // RFC 2045 §6.4 forbids a transfer encoding on a multipart, but a client may decode it
+            // and find parts that this parser has not seen, so the result is marked incomplete.
             let is_encoded = is_multipart && !is_identity(&part.encoding) && end.at > header.body;
             self.is_complete &= !is_too_deep && !is_encoded;
             make_opaque(&mut part);
         }
-        // If the body is empty, the line ending before the delimiter is that of the blank line.
+        // If the body is empty, the line ending before the delimiter is the header's blank line.
+        // The end is clamped so that it does not precede the start of the body.
         end.at = end.at.max(header.body);
         part.end = offset(end.at);
         part.lines = end.line.saturating_sub(header.line);
@@ -215,8 +217,8 @@ impl MimeParser<'_> {
         self.rewind_to_body(start, self.at, first).unwrap_or(whole)
     }
 
-    /// Moves back to the start of the body text, if there is any, in a header that no blank line
-    /// ended.
+    /// Handles a header without a terminating blank line: moves the position back to the text after
+    /// the last well-known field, which becomes the body. Returns `None` if there is no such text.
     fn rewind_to_body(&mut self, start: usize, end: usize, line: u32) -> Option<HeaderSpan> {
         let header = self.bytes.get(start..end)?;
         let length = end_of_known_fields(header);

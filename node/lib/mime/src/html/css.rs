@@ -113,7 +113,7 @@ fn normalise(css: &str) -> String {
                 out.extend(code.filter(|c| !c.is_ascii()));
                 rest = &rest[digits..];
             }
-            // Text between the two characters has been removed, and they must not combine into the
+            // Removing text can bring `/` and `*` together. The space keeps them from forming the
             // start of a comment.
             '*' if out.ends_with('/') => out.push_str(" *"),
             '<' | '\0' => out.push(' '),
@@ -138,7 +138,8 @@ fn strip_external_rules(css: &str) -> String {
         let length = match () {
             () if rest.starts_with("@font-face") => index_after(0, '}'),
             () if rest.starts_with("@import") => {
-                // Font URLs contain semicolons.
+                // The URLs of web fonts contain semicolons, so the rule ends at the first semicolon
+                // after the URL.
                 let open = rest.find([';', '(', '"', '\'']).unwrap_or(0);
                 match rest.as_bytes()[open] {
                     b'(' => index_after(index_after(open, ')'), ';'),
@@ -155,7 +156,8 @@ fn strip_external_rules(css: &str) -> String {
                 continue;
             }
         };
-        // The space prevents the surrounding text from forming a new name.
+        // The rule is replaced with a space, so that the text before and after it cannot join to
+        // form a new name.
         out.push(' ');
         at += length;
     }
@@ -168,7 +170,8 @@ fn filter_declaration(piece: &str, options: CssOptions) -> String {
     let (name, value) = lower.split_once(':').unwrap_or_default();
     let is_positioning = options.strip_positioning
         && matches!(name.trim(), "position" | "z-index" | "transform" | "translate");
-    // A declaration value can also contain braces.
+    // A piece that ends with `{` is normally a selector or an at-rule. A declaration's value can
+    // contain braces too, so positioning declarations are excluded here and removed below.
     if piece.ends_with('{') && !is_positioning {
         if !lower.contains("prefers-color-scheme") {
             return piece.to_owned();
@@ -182,8 +185,8 @@ fn filter_declaration(piece: &str, options: CssOptions) -> String {
             .replace("prefers-color-scheme:light", media_query(false));
     }
     let is_dropped = match name.trim() {
-        // The frame takes the height of its content, so heights relative to the viewport are
-        // removed.
+        // The frame that displays the message takes the height of its content, so heights relative
+        // to the viewport (`vh`) are removed.
         "height" | "min-height" => value.contains("vh"),
         "color-scheme" => true,
         _ if is_positioning => true,

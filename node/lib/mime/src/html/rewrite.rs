@@ -78,8 +78,9 @@ pub(super) const ALLOWED_ATTRIBUTES: [&str; 25] = [
     "width",
 ];
 const MAX_DEPTH: usize = 200;
-/// The cost of one tag, where a byte of source costs 1. [`HtmlRewriter::budget`] is `BUDGET_FACTOR`
-/// times the limit on displayed bytes.
+/// The cost that each tag deducts from [`HtmlRewriter::budget`], the limit on parsing work, in
+/// which one byte of source costs 1. The budget starts at `BUDGET_FACTOR` times the limit on
+/// displayed bytes.
 const TAG_COST: usize = 96;
 const BUDGET_FACTOR: usize = 8;
 
@@ -105,7 +106,8 @@ pub struct HtmlFeatures {
 
 struct OpenElement {
     name: &'static str,
-    /// The cost of an inline tag in bytes. A parser may repeat the tag in every following block.
+    /// The cost that this element adds to each block that starts while it is open, because an HTML
+    /// parser may repeat an open inline tag in every following block.
     weight: usize,
     /// Whether the end tag arrived while a block inside the element was still open.
     is_close_pending: bool,

@@ -152,7 +152,8 @@ impl NameServers {
                 Err(error) if is_empty(&error) => return none(true),
                 Err(error) => error,
             };
-            // A server that refuses the query casts no doubt on a later negative answer.
+            // A server's failure is recorded because it makes a negative answer from a later server
+            // uncertain. A server that refuses the query does not count as having failed.
             let failure = (!is_refusal(&error)).then(|| problem(server, &error.to_string()));
             if let Some(slot) = problems.get_mut(*at) {
                 *slot = failure;

@@ -30,7 +30,7 @@ fn escape(out: &mut Vec<u8>, text: &str, attribute: bool) {
             b'\t' if attribute => (b"&#9;", 1),
             b'\n' | b'\t' => continue,
             0..0x20 => (b"", 1),
-            // These bytes encode U+FFFE and U+FFFF.
+            // These bytes encode U+FFFE and U+FFFF, which XML does not allow, so they are dropped.
             0xef if matches!(bytes.get(at + 1..at + 3), Some([0xbf, 0xbe | 0xbf])) => (b"", 3),
             _ => continue,
         };

@@ -126,7 +126,8 @@ impl TreeBuilder {
         self.namespaces.pop();
         let mut closed =
             self.open.pop().ok_or(XmlError::Malformed("An element ends that never began."))?;
-        // Most elements have one node, but a vector reserves space for four.
+        // Shrinking saves memory, because most elements have one child node but a vector reserves
+        // space for four.
         closed.nodes.shrink_to_fit();
         if let Some(parent) = self.open.last_mut() {
             parent.nodes.push(Node::Element(closed));
@@ -206,7 +207,8 @@ fn strict_element(
     }
     let mut attributes = Vec::new();
     for (number, attribute) in start.attributes().enumerate() {
-        // The duplicate check compares each attribute with all previous ones.
+        // The number of attributes is limited because the check for duplicates takes quadratic
+        // time.
         if number >= MAX_ATTRIBUTES {
             return Err(XmlError::TooLarge("An element has too many attributes."));
         }

@@ -85,8 +85,8 @@ async fn connect_from_reserved_port(to: SocketAddr) -> Option<TcpStream> {
 impl nfs3_client::io::AsyncRead for RpcTransport {
     async fn async_read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
         if self.record.position() == self.record.get_ref().len() as u64 {
-            // A long listing or a large file has a much longer overall timeout, which must not
-            // apply to an unresponsive server.
+            // Each reply has its own timeout, so that an unresponsive server is detected before the
+            // much longer timeout of a whole listing or a large file expires.
             let record = timeout(guarded::transfer_timeout(MAX_RECORD as u64), self.next_record());
             self.record = io::Cursor::new(record.await??);
         }

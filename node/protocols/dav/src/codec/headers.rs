@@ -227,10 +227,11 @@ fn parse_tag(text: &str, end: char) -> Option<(String, &str)> {
     Some((tag.trim_end().to_owned(), rest))
 }
 
-/// Parses `(["etag"] Not <lock>) (<lock>)`, where each list may follow a resource tag.
+/// Parses an `If` header such as `(["etag"] Not <lock>) (<lock>)`. Each list may be preceded by a
+/// resource tag, which is a URL in angle brackets.
 ///
 /// A resource tag is assumed to name the request target. If it names another resource, the entity
-/// tag does not match, so no data is lost.
+/// tag fails to match, so no data is lost.
 fn parse_if_header(mut text: &str) -> Option<Vec<Vec<IfCondition>>> {
     let mut lists = Vec::new();
     while !text.is_empty() {

@@ -52,7 +52,8 @@ impl From<InvalidObjectError> for DavError {
 
 impl From<itip::SchedulingError> for DavError {
     fn from(refused: itip::SchedulingError) -> Self {
-        // DAVx5 reverts a local change only for `need-privileges`.
+        // This error is reported as `need-privileges`, because that is the only condition for which
+        // DAVx5 reverts its local change.
         if matches!(refused, itip::SchedulingError::AttendeeRescheduled(_)) {
             let missing = vec![("/dav/".to_owned(), dav::WRITE_CONTENT)];
             let condition = RequestError::FailedCondition(FailedCondition::NeedPrivileges(missing));
@@ -155,7 +156,8 @@ impl IntoResponse for DavError {
             }
             Self::RejectedWithReason(refused, text) => {
                 let mut response = Self::Rejected(refused).into_response();
-                // Clients that display a reason at all display this header.
+                // The reason is sent in `X-Reason`, because that is the header that clients
+                // display, if they display a reason at all.
                 let plain: String = text.chars().filter(|c| (' '..='~').contains(c)).collect();
                 if let Ok(value) = HeaderValue::from_str(&plain) {
                     response.headers_mut().insert("x-reason", value);

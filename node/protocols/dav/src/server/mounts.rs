@@ -78,7 +78,8 @@ impl DavContext {
     ) -> Result<Option<CollectionView>, DavError> {
         let mut all = self.directory.shared_with(viewer.account.id);
         all.retain(|opened| opened.access(folder_id).is_some());
-        // The ID does not identify the owner, so the most likely owners are tried first.
+        // A folder ID does not identify its owner, so each candidate's mailbox is queried. Owners
+        // who have explicitly shared this ID, or for whom it is cached, are tried first.
         all.sort_by_cached_key(|opened| {
             !opened.has_explicit_share(folder_id)
                 && !self.shared.folder_cache.contains((opened.owner, viewer.account.id), folder_id)

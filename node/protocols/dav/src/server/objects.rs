@@ -289,7 +289,8 @@ impl DavContext {
         }
         let mail = match is_copy {
             true => Vec::new(),
-            // The attendees do not know the new owner, so the move counts as a removal.
+            // Attendees do not know the new owner, so a move to another account sends the same
+            // scheduling messages as deleting the event.
             false => self.removal_messages(view, object, request.headers.schedule_reply).await?,
         };
         self.check_may_send(&request.viewer.account, view, &mail)

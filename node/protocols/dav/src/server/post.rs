@@ -20,7 +20,8 @@ impl DavContext {
     pub(super) async fn post(self: &Arc<Self>, request: DavRequest) -> Result<Response, DavError> {
         match &request.path {
             DavPath::Outbox(_) => {
-                // A cross-site HTML form cannot send this content type.
+                // Requiring this content type prevents cross-site request forgery, because an HTML
+                // form cannot send it.
                 if request.content_type != "text/calendar" {
                     return Err(DavError::Status(415));
                 }
@@ -78,7 +79,8 @@ impl DavContext {
                 }
                 ShareChange::Remove(href) => (href, None),
             };
-            // An external user has no home in which the calendar could appear.
+            // Sharing with an external user is rejected, because such a user has no calendar home
+            // in which the calendar could appear.
             changes.push((resolve(href).ok_or(DavError::Status(403))?, access));
         }
         match self.service.share(&viewer.account, view, &changes).await {

@@ -92,7 +92,8 @@ impl DavContext {
         searches: &[PropertySearch],
         any: bool,
     ) -> Vec<Principal> {
-        // The search terms prefilter the directory if all searches concern names and addresses.
+        // If every search is a positive match on names or addresses, the search terms narrow the
+        // directory lookup before the exact conditions are evaluated.
         let texts =
             searches.iter().map(|search| search.text.text.trim_start_matches("mailto:").to_owned());
         let can_prefilter = |search: &PropertySearch| {

@@ -436,8 +436,8 @@ fn principal_property<'a>(
         cs::EMAIL_ADDRESS_SET => {
             PropertyValue::Texts(cs::EMAIL_ADDRESS, principal.addresses.clone())
         }
-        // Other users' homes are inaccessible, but clients that search for principals skip those
-        // without a home.
+        // The calendar home is reported for every principal, although other users' homes are
+        // inaccessible, because clients skip search results that have no home.
         cal::CALENDAR_HOME_SET => {
             hrefs(&[DavPath::Home(Home { kind: HomeKind::Calendars, owner: principal.id })])
         }

@@ -66,7 +66,8 @@ impl DavContext {
             DavPath::Collection(home, slug) => {
                 Some(self.find_collection(&request.viewer, *home, slug).await?)
             }
-            // macOS sets arbitrary properties on these resources and stops if that fails.
+            // Changes to these resources are reported as successful but are not stored, because
+            // macOS sets arbitrary properties on them and stops if that fails.
             DavPath::Home(_) | DavPath::Principal(_) | DavPath::Inbox(_) | DavPath::Outbox(_) => {
                 None
             }
@@ -88,7 +89,8 @@ impl DavContext {
                 let outcome = match (is_refused, is_protected(name)) {
                     (false, _) => Ok(PropertyValue::Empty),
                     (true, true) => Err(403),
-                    // The other changes are valid, but fail with the protected one.
+                    // The other changes are valid, but the request is atomic, so they get 424
+                    // Failed Dependency.
                     (true, false) => Err(424),
                 };
                 (name.parts(), outcome)

@@ -145,7 +145,8 @@ impl DavContext {
             |one: &&ObjectFolder| home_kind(one.purpose) == home.kind && one.slug == slug;
         match folders.iter().find(is_match) {
             Some(folder) => Ok(CollectionView::for_owner(viewer.account.id, folder, &folders)),
-            // Clients remember paths from before the mailbox was migrated.
+            // A client may request a default folder by a path that it remembers from before the
+            // mailbox was migrated, so the full list of collections is searched too.
             None if is_default_folder(home.kind, slug) => {
                 let all = self.list_collections(viewer, home.kind).await?;
                 all.into_iter().find(|view| view.slug == slug).ok_or(DavError::Status(404))

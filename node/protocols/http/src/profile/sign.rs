@@ -29,7 +29,8 @@ struct SigningMethod {
     signature_algorithm: &'static [u8],
 }
 
-// ring signs with P-384 only over SHA-384, and a message uses a single digest algorithm.
+// The supported key types. P-384 uses SHA-384 throughout, because the `ring` crate signs with P-384
+// only over SHA-384 and a message uses a single digest algorithm.
 const METHODS: [SigningMethod; 3] = [
     SigningMethod {
         scheme: SignatureScheme::RSA_PKCS1_SHA256,
@@ -72,7 +73,7 @@ const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;
 const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
-/// `[0]`, constructed.
+/// The DER tag of a constructed, context-specific `[0]` element.
 const CONTEXT_0: u8 = 0xa0;
 
 /// Returns `content` wrapped in a DER-encoded signature. `key` includes its certificate chain, leaf

@@ -5,8 +5,8 @@ use posthouse_directory::ShareAccess;
 
 use super::cursor::{Result, syntax_error};
 
-/// Rights are tied (RFC 4314 §2.1.1): each access level consists of its own letters and those of
-/// all lower levels.
+/// The rights letters that each access level adds to the levels below it. The rights of a level are
+/// tied (RFC 4314 §2.1.1), so they can only be granted together.
 const LEVELS: [(ShareAccess, &str); 3] =
     [(ShareAccess::Read, "lr"), (ShareAccess::Write, "swite"), (ShareAccess::Own, "kxa")];
 /// The obsolete rights of RFC 2086 and the rights that each one expands to.

@@ -50,7 +50,8 @@ pub enum Frame {
         /// The tag of the command, if it could be parsed.
         tag: Option<String>,
         error: FrameError,
-        /// Whether more bytes of the rejected command follow, which the server would have to read.
+        /// Whether the connection must be closed, because the client is sending more of the
+        /// rejected command than the server will read.
         close: bool,
     },
 }

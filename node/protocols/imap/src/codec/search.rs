@@ -231,7 +231,7 @@ fn flag_key(name: &str) -> Option<SearchKey> {
         "SEEN" => SearchKey::System(Flags::SEEN),
         "ALL" if !negated => SearchKey::All,
         // No message has the \Recent flag, which RFC 9051 Appendix A removed. Clients that search
-        // for it want unread messages.
+        // for it want unread messages, so these keys test \Seen instead.
         "OLD" if !negated => SearchKey::System(Flags::SEEN),
         "RECENT" | "NEW" if !negated => negate(SearchKey::System(Flags::SEEN)),
         _ => return None,

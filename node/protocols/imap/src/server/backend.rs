@@ -10,8 +10,8 @@ use posthouse_store::{Actor, MailboxId, Request, Response, SharedMailboxAuditEnt
 use super::ImapContext;
 use crate::session::SessionBackend;
 
-/// The timeout for store requests that a session can do without. It is longer than a leader
-/// election takes.
+/// The timeout for optional store requests, whose failure does not stop the session. It is long
+/// enough for a leader election to complete.
 const SHORT_STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Sends requests to the leader of the store, and waits for a new leader if there is none.

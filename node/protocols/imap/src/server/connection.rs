@@ -339,8 +339,8 @@ impl ImapConnection {
 
     async fn start_tls(&mut self) -> Result<bool, ClosedError> {
         if self.framer.has_pending_input() {
-            // A man in the middle may have injected plaintext commands ahead of the client's
-            // (RFC 9051 §6.2.1).
+            // Input after STARTTLS closes the connection, because a man in the middle may have
+            // injected these plaintext commands (RFC 9051 §6.2.1).
             let address = self.origin.address;
             tracing::warn!(target: "security", %address, "IMAP commands sent before TLS began");
             drop(self.out.writer.take());

@@ -139,7 +139,8 @@ impl ResponseStream for Transport {
         match timeout(write_timeout, write).await {
             Ok(Ok(())) => Ok(()),
             _ => {
-                // After a partial write, the client could not parse any further output.
+                // The connection is dropped, because after a partial write the client could not
+                // parse any further output.
                 self.io = None;
                 Err(ClosedError)
             }
@@ -149,7 +150,8 @@ impl ResponseStream for Transport {
     async fn is_disconnected(&mut self) -> bool {
         let Some(io) = &mut self.io else { return true };
         if !self.read_ahead.is_empty() {
-            // A client that has sent further commands is waiting for the responses.
+            // A client that has sent further commands is assumed to be connected and waiting for
+            // the responses.
             return false;
         }
         self.read_ahead.reserve(READ_CHUNK);

@@ -159,8 +159,8 @@ impl<P: SessionBackend> ImapSession<P> {
         }
     }
 
-    /// Grants the initial rights to those folders in `names` that are below the parent, which are
-    /// the newly created ones.
+    /// Grants the inherited rights to newly created folders, which are the entries of `names` that
+    /// lie below `parent`.
     pub(super) async fn inherit_acl(
         &self,
         location: &FolderLocation,

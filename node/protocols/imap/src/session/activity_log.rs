@@ -35,8 +35,8 @@ impl<P: SessionBackend> ImapSession<P> {
         self.owner_of(mailbox).is_some_and(|owner| activity_log::is_enabled(&owner))
     }
 
-    /// Returns the first few of these messages if the selected folder is in a shared mailbox, and
-    /// nothing otherwise.
+    /// Loads the first few of these messages, whose subjects the audit entry lists. Returns nothing
+    /// if the selected folder is not in a shared mailbox.
     async fn items_for_audit(&mut self, uids: &RangeSet) -> Result<Vec<Item>, CommandError> {
         let (mailbox, _) = self.require_selected()?;
         if uids.is_empty() || !self.has_activity_log(mailbox) {

@@ -81,8 +81,8 @@ impl DavContext {
             for name in &removed {
                 builder.response.add_status(&view.object_href(name), 404, None);
             }
-            // The response ends at the truncation point, because later removals would otherwise be
-            // reported twice.
+            // After a truncation, setting `sent` to the limit ends the response. Reading another
+            // page would report the removals after the truncation point twice.
             sent = if cut.is_some() { max_results } else { sent };
         }
         builder.response.add_sync_token(&format!("{}{since}", view.sync_token_prefix()));
@@ -91,8 +91,8 @@ impl DavContext {
 }
 
 /// Returns the modseq at which a list of changes exceeds [`MAX_SYNC_BYTES`], or `None` if no
-/// truncation is needed. The modseq is never below `horizon`, because the client could not resume
-/// from there.
+/// truncation is needed. The result is never below `horizon`, the modseq up to which records of
+/// deletions have been pruned, because the client could not resume from an earlier one.
 fn truncation_modseq(changed: &[Object], horizon: u64) -> Option<u64> {
     let mut bytes = 0;
     let full = changed.iter().find(|object| {

@@ -41,7 +41,8 @@ impl Deflate {
         self.has_pending_output = produced == READ_CHUNK;
         match status {
             Status::StreamEnd => Err(ClosedError),
-            // The decompressor makes no progress although more than a chunk of input is buffered.
+            // The connection is closed if the decompressor makes no progress although more than a
+            // chunk of input is buffered.
             Status::BufError
                 if produced == 0 && used == 0 && self.compressed.len() > READ_CHUNK =>
             {
