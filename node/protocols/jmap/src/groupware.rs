@@ -108,7 +108,7 @@ fn account_capabilities(account: &JmapAccount) -> Vec<(&'static str, Value)> {
 impl From<CalendarError> for MethodError {
     fn from(error: CalendarError) -> Self {
         match error {
-            // The folder was deleted concurrently.
+            // The folder was deleted after it was looked up, so the client is asked to retry.
             CalendarError::Refused(Refusal::NoSuchFolder) => {
                 Self::new("serverUnavailable", "try again")
             }

@@ -100,7 +100,8 @@ fn account_capabilities(
         "maxMailboxesPerEmail": 1,
         "maxMailboxDepth": mailbox_set::MAX_DEPTH,
         "maxSizeMailboxName": mailbox_set::MAX_NAME_LEN,
-        // Base64 expands 57 bytes to 78, and the message also needs space for its text.
+        // Attachments may use 72% of the message size, because base64 expands 57 bytes to 78 and
+        // the message also needs space for its text.
         "maxSizeAttachmentsPerEmail": max_message_size(context) / 100 * 72,
         "emailQuerySortOptions": filter::SORT_PROPERTIES,
         "mayCreateTopLevelMailbox": account.may_create_in(None),
@@ -128,7 +129,8 @@ async fn states(
     }
     let mail = MailAccount::open(context, viewer, account).await?;
     let now = mail.emails.folders().await?;
-    // The sum increases whenever a message is added to a folder.
+    // The EmailDelivery state is the sum of all UIDNEXT values, which increases whenever a message
+    // is added to a folder.
     let delivery_count: u64 = now.value.iter().map(|one| u64::from(one.folder.uid_next)).sum();
     Ok(vec![
         ("Mailbox", mail.folders_state(now.folders_state)),

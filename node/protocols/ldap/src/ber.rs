@@ -1,6 +1,6 @@
 //! The subset of BER that LDAP uses (RFC 4511 §5.1): definite lengths and single-octet identifiers.
 
-/// The maximum nesting depth. A filter of depth `n` needs `n` + 4.
+/// The maximum nesting depth of BER elements. A search filter of depth `n` needs `n` + 4 levels.
 pub(crate) const MAX_DEPTH: usize = 64;
 /// The maximum number of elements in one message.
 pub(crate) const MAX_ELEMENTS: usize = 8_192;

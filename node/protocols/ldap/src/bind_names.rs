@@ -20,10 +20,12 @@ pub(crate) fn resolve_bind_name(name: &str, tree: &DirectoryTree) -> String {
     resolved.unwrap_or_else(|| name.to_owned())
 }
 
-/// Resolves `EXAMPLE\anna`, where the prefix is a domain name or its first label. Returns `None` if
-/// a synchronised user has exactly this login name.
+/// Resolves a down-level logon name such as `EXAMPLE\anna`, where the prefix is a domain name or
+/// its first label. Returns `None` if a user who is synchronised from an external directory has
+/// exactly this login name, because the name then needs no conversion.
 fn resolve_down_level_name(domain: &str, user: &str, directory: &Directory) -> Option<String> {
-    // The authenticator resolves the shared mailbox in `EXAMPLE\anna\info`.
+    // A name that also selects a shared mailbox, such as `EXAMPLE\anna\info`, is left to the
+    // authenticator.
     if user.contains('\\') || directory.user_by_login(&format!("{domain}\\{user}")).is_some() {
         return None;
     }

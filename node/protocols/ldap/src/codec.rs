@@ -63,7 +63,8 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// Maps an identifier octet: APPLICATION class, constructed or primitive as RFC 4511 specifies.
+    /// Returns the operation for a BER identifier octet, which must have the APPLICATION class and
+    /// be constructed or primitive as RFC 4511 specifies.
     fn from_tag(tag: u8) -> Option<Self> {
         Some(match tag {
             0x60 => Self::Bind,

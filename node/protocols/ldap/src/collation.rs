@@ -6,8 +6,9 @@ use icu_collator::{
 };
 use icu_locale_core::Locale;
 
-/// The ordering rules of Active Directory (MS-ADTS §3.1.1.3.4.1.13). Each row has the first and
-/// last arc of a range below [`MICROSOFT_OID_PREFIX`], and the language.
+/// The ordering rules of Active Directory (MS-ADTS §3.1.1.3.4.1.13). Each row maps a range of OIDs
+/// to a language. The range is given by the first and the last number that follows
+/// [`MICROSOFT_OID_PREFIX`].
 const MICROSOFT_RULES: &[(u16, u16, &str)] = &[
     (1461, 1461, "af"),
     (1462, 1462, "sq"),
@@ -96,9 +97,9 @@ impl std::fmt::Debug for Collation {
     }
 }
 
-/// Returns the language of an ordering rule, or `None` if the rule is unknown. The rule may be one
-/// of RFC 4517, which uses `default`, an Active Directory OID, or a language tag, which other
-/// directories accept.
+/// Returns the language of an ordering rule, or `None` if the rule is unknown. Three forms are
+/// accepted: a rule of RFC 4517, for which `default` is returned; an Active Directory OID; and a
+/// language tag, as in other directory servers.
 pub(crate) fn ordering_rule_language<'a>(rule: &'a str, default: &'a str) -> Option<&'a str> {
     match rule.to_ascii_lowercase().as_str() {
         "caseignoreorderingmatch" | "2.5.13.3" | "caseignorematch" | "2.5.13.2" => {

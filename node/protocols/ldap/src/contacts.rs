@@ -23,9 +23,11 @@ const MAX_CONTACTS: usize = 10_000;
 /// The maximum number of contacts that a node caches for all users. Those of the least recently
 /// active user are evicted first.
 const MAX_CACHED_CONTACTS: usize = 200_000;
-/// Larger vCards, whose size is due to a photo, are skipped.
+/// The maximum size of a vCard in bytes. Larger vCards, which only a photo makes that large, are
+/// skipped.
 const MAX_CARD_BYTES: u32 = 2 << 20;
-/// The store is not queried again within this time, because clients search on every keystroke.
+/// How long cached contacts are used without querying the store again. Clients search on every
+/// keystroke, so most searches are served from the cache.
 const CACHE_TTL: Duration = Duration::from_secs(3);
 /// How long a search waits for the store. It then continues with the cached contacts, and still
 /// finds the company's entries.
@@ -182,8 +184,8 @@ impl ContactCache {
         Some(Arc::new(PersonalContacts { state, entries, versions }))
     }
 
-    /// Fetches the next page of objects, with their contents if `which` names them. Sets `after` to
-    /// `None` after the last page.
+    /// Fetches the next page of objects. Their contents are included unless `selector` selects all
+    /// objects. Sets `after` to `None` after the last page.
     async fn next_objects(
         &self,
         mailbox: MailboxId,

@@ -33,7 +33,7 @@ struct ControlSpec {
     /// Whether the control applies only to searches.
     search_only: bool,
     /// Whether the control requires a bind. Unauthenticated clients see only the root DSE and must
-    /// not cause work.
+    /// not be able to put load on the server.
     requires_bind: bool,
     parse: fn(&mut RequestControls, &[u8]) -> Option<()>,
 }

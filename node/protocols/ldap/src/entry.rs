@@ -9,7 +9,8 @@ use crate::{
     tree::{DirectoryTree, SCHEMA_DN, StaticEntry},
 };
 
-/// A group with more members than this counts as large.
+/// A group with more members than this is slow to render, so it is rendered on the blocking thread
+/// pool.
 const LARGE_GROUP_MEMBERS: usize = 1_000;
 
 #[derive(Clone, Debug)]

@@ -87,7 +87,7 @@ fn compile_with_rule(
             let CompiledFilter::Item(_, Assertion::Account(member)) = filter else { return filter };
             Some(Assertion::OneOf(tree.directory.groups(member)))
         }
-        // `memberOf` always includes nested groups.
+        // `memberOf` always includes nested groups, so a plain equality match is enough.
         Some(ExtensibleRule::InChain) if spec.rule == MatchingRule::Dn => {
             return compile_equality(spec, value, tree);
         }

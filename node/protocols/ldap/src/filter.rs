@@ -134,8 +134,9 @@ impl Assertion {
         tree: &DirectoryTree,
     ) -> Option<bool> {
         if let Self::Account(id) = self {
-            // The root DSE gives the same result as for an unknown name, so unauthenticated clients
-            // cannot probe for accounts.
+            // An entry that is not an account, such as the root DSE, never matches. The result is
+            // the same as for an unknown name, so unauthenticated clients cannot probe for
+            // accounts.
             let EntryView::Account(account) = entry else { return Some(false) };
             return Some(match spec.name() {
                 "member" | "memberUid" => {

@@ -14,8 +14,9 @@ use crate::{
     tree::DirectoryTree,
 };
 
-/// Compiles one item without folding it by kind, for callers that need its attribute. AND, OR and
-/// NOT compile to undefined.
+/// Compiles one filter item. An item whose result depends only on the entry kind is not reduced to
+/// a set of kinds here, so the caller can still see its attribute. AND, OR and NOT compile to
+/// undefined.
 pub(crate) fn compile_item(filter: &LdapFilter, tree: &DirectoryTree) -> CompiledFilter {
     let (name, node) = match filter {
         LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => {
@@ -57,8 +58,8 @@ fn normalize_ordering_value(spec: &AttributeSpec, value: &str) -> Option<String>
     .flatten()
 }
 
-/// Splits a value into words and drops each word that is a prefix of another. A value cannot match
-/// more of the remaining words than it has words itself.
+/// Splits an assertion value into words and drops each word that is a prefix of another. Each word
+/// of an attribute value can then match at most one of the remaining words.
 fn approximate_words(value: &str) -> Vec<String> {
     let text = search_form(value);
     let mut words: Vec<&str> =

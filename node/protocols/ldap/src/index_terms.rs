@@ -12,7 +12,8 @@ use crate::{
 const SMTP_PREFIX: &str = "smtp:";
 const MAX_INDEX_TERMS: usize = 64;
 
-/// Terms of which every entry that can match the filter has at least one.
+/// Search terms for the directory's index. Every entry that can match the filter has at least one
+/// of these terms.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum IndexTerms {
     /// Substrings of a name, an address or a telephone number.
@@ -82,8 +83,8 @@ impl CompiledFilter {
                 (terms.len() <= MAX_INDEX_TERMS).then_some(terms)
             }
             Self::Item(spec, test) => test.index_terms(spec),
-            // An undefined item is never true. `Not` does not descend to here, because it yields no
-            // terms.
+            // An undefined item is never true, so no account matches. This arm is never reached
+            // below a `Not`, because a `Not` yields no terms and its operand is not examined.
             Self::Undefined => Some(IndexTerms::NoMatch),
             Self::Kinds(kinds) if kinds.intersection(KindSet::ACCOUNTS) == KindSet::NONE => {
                 Some(IndexTerms::NoMatch)
@@ -110,7 +111,8 @@ impl Assertion {
                 first.strip_prefix(SMTP_PREFIX).and_then(text)
             }
             ("proxyAddresses", _) => None,
-            // The domain of a login name need not be that of an address.
+            // Only the part before the `@` is looked up in the index, because the domain of a login
+            // name may differ from the domains of the user's addresses.
             ("uid" | "sAMAccountName" | "userPrincipalName", _) => {
                 text(self.longest_term()?.split('@').next().unwrap_or_default())
             }

@@ -52,7 +52,8 @@ impl MatchedValues {
                 }
             }
             CompiledFilter::WithDn(inner) => self.add(*inner, tree),
-            // These are not simple items, or no entry has such a value.
+            // These filters select no values, because they are not simple items or because no entry
+            // has such a value.
             CompiledFilter::And(_)
             | CompiledFilter::Or(_)
             | CompiledFilter::Not(_)

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use crate::ber::{self, split_element};
 
-/// The character that represents octet 0. The other octets follow it.
+/// The private-use code point that represents octet 0. Octet `n` is escaped as this value plus `n`.
 const ESCAPE_BASE: u32 = 0x10_F700;
 
 fn escape(octets: &[u8]) -> String {

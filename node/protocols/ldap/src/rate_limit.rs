@@ -11,7 +11,8 @@ use posthouse_directory::{AccountId, Directory, key};
 
 /// The number of tracked users at which expired windows are removed.
 const PRUNE_THRESHOLD: usize = 10_000;
-/// The average cost allowed per search. A single search may cost more, but not repeatedly.
+/// The average cost allowed per search. A single search may cost more, as long as the user's total
+/// for the window stays within the limit.
 const AVERAGE_SEARCH_COST: u64 = 100_000;
 
 /// The limits for one user in one window. 0 means unlimited.
@@ -20,7 +21,7 @@ pub(crate) struct RateLimits {
     pub(crate) window: Duration,
     pub(crate) searches: u64,
     pub(crate) entries: u64,
-    /// The total search cost, in the units of [`crate::steps`].
+    /// The total search cost, in the units of [`crate::cost`].
     pub(crate) cost: u64,
 }
 

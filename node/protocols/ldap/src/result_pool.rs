@@ -5,10 +5,10 @@ use std::{collections::HashMap, sync::Arc};
 use parking_lot::Mutex;
 use posthouse_directory::AccountId;
 
-/// The number of shares in the pool. One user may hold one share.
+/// The number of equal shares into which the pool is divided. One user may use at most one share.
 pub(crate) const SHARES: usize = 8;
 
-/// Accounts for the entries in all retained lists. Each entry takes 16 bytes.
+/// Counts the entries in all retained result lists against a limit. Each entry takes 16 bytes.
 #[derive(Clone, Debug)]
 pub(crate) struct ResultPool {
     used: Arc<Mutex<PoolUsage>>,

@@ -193,7 +193,7 @@ pub(crate) fn subschema() -> Vec<(&'static str, Vec<String>)> {
         format!("( {oid} NAME '{name}' SYNTAX {} )", rule.syntax_and_rules().0)
     };
     let mut syntaxes: Vec<String> = MatchingRule::ALL.iter().map(|rule| rule.syntax()).collect();
-    // Two rules share one syntax.
+    // Two matching rules share one syntax, so duplicates are removed.
     syntaxes.sort();
     syntaxes.dedup();
     vec![

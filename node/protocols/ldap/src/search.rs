@@ -23,11 +23,12 @@ pub(crate) const DEADLINE_CHECK_ENTRIES: usize = 32;
 /// The deadline is also checked after this much cost, because some entries are large.
 const DEADLINE_CHECK_COST: u64 = 10_000;
 
-/// The maximum number of entries that an inline search examines.
+/// The maximum number of entries that a search may examine if it runs inline, that is, on the async
+/// runtime instead of the blocking thread pool.
 const MAX_INLINE_ENTRIES: usize = 2_000;
 
-/// The diagnostic message for an unknown base. It appears in the log of a device that was
-/// configured for another directory.
+/// The diagnostic message for an unknown search base. It tells the administrator of a device that
+/// is still configured for another directory which base to use.
 const NO_SUCH_BASE_MESSAGE: &str = "there is no such entry: an empty search base finds everybody";
 
 /// The result code and message with which a search is rejected.

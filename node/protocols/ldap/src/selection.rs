@@ -40,8 +40,9 @@ impl RequestedAttribute {
         let mut range = None;
         for option in parts {
             let option = option.trim().to_ascii_lowercase();
-            // Binary attributes accept the `binary` option (RFC 4522). It is allowed only once,
-            // because the name is repeated in every entry.
+            // Binary attributes accept the `binary` option (RFC 4522). The option is allowed only
+            // once, because the attribute name, with its options, is repeated in every returned
+            // entry.
             let octets = matches!(spec.rule, MatchingRule::Guid | MatchingRule::Octets);
             if option == "binary" && octets && !name.contains(';') {
                 name.push_str(";binary");

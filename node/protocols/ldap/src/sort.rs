@@ -132,11 +132,13 @@ impl ResolvedSortKey {
             }
             None => (spec.rule == MatchingRule::CaseIgnore).then_some(default),
         };
-        // DNs have no ordering (RFC 4517 §4.2), and a group has many member DNs.
+        // Binary values and DNs cannot be sort keys. DNs have no ordering (RFC 4517 §4.2), and a
+        // group has many member DNs.
         if matches!(spec.rule, MatchingRule::Octets | MatchingRule::Dn) {
             return Err(SortError::InappropriateMatching(key.attribute.clone()));
         }
-        // An invalid language setting must not prevent sorting.
+        // An invalid language setting falls back to the root collation, so that sorting still
+        // works.
         let collation = language.and_then(|tag| Collation::new(tag).or_else(|| Collation::new("")));
         Ok(Self { spec, reverse: key.reverse, collation })
     }

@@ -123,7 +123,8 @@ impl DirectoryTree {
         let own_domain_only =
             self.directory.setting(key::LDAP_OWN_DOMAIN_ONLY).as_deref() == Some("true");
         let own = || viewer.and_then(|viewer| self.directory.entry(viewer));
-        // If the viewer no longer exists, the default id matches no domain.
+        // If the viewer's account has been removed, the default domain id is used. It matches no
+        // domain, so no accounts are visible.
         let domain =
             own_domain_only.then(|| own().map(|own| own.view().domain).unwrap_or_default());
         Self { viewer, domain, ..self }
@@ -138,8 +139,9 @@ impl DirectoryTree {
         account.is_in_address_book() && self.domain.is_none_or(|domain| domain == account.domain)
     }
 
-    /// Returns the viewer if the results for this base depend on it. Legacy bases include personal
-    /// contacts, and the root DSE differs per connection.
+    /// Returns the viewer if the search results for this base differ between users, and `None`
+    /// otherwise. They differ for legacy bases (`fn=ContactRoot`), which include personal contacts,
+    /// and for the root DSE, which depends on the connection.
     pub(crate) fn viewer_if_relevant(&self, base: &str, scope: &Scope) -> Option<AccountId> {
         let differs = Dn::parse(base).is_none_or(|name| {
             is_legacy_base(&name) || (name.0.is_empty() && matches!(scope, Scope::Base))
@@ -161,8 +163,9 @@ impl DirectoryTree {
         format!("{}@{domain}", account.name)
     }
 
-    /// Returns a login name that is one of the user's own addresses. The address formed from the
-    /// account name and the domain may belong to another account.
+    /// Returns the `userPrincipalName`, which is normally `name@domain`. If that is not one of the
+    /// user's own addresses, it may belong to another account, so the primary address is returned
+    /// instead.
     pub(crate) fn user_principal_name(&self, account: &AccountView<'_>) -> String {
         let qualified = self.qualified_name(account);
         match account.primary_address() {

@@ -59,8 +59,9 @@ impl DirectoryTree {
         }
     }
 
-    /// Resolves a legacy base. It names all contacts together (personal, subscribed and public),
-    /// the contacts of one user, or the public contacts, which are the company address book.
+    /// Resolves a legacy search base, which is a DN at or below `fn=ContactRoot`. Such a base
+    /// selects all contacts together (personal, subscribed and public), the contacts of one user,
+    /// or the public contacts, which are the company address book.
     pub(crate) fn resolve_legacy_base(&self, name: &Dn) -> Option<TreeNode> {
         let parts: Vec<(&str, &str)> =
             name.0.iter().rev().skip(1).map(|(a, v)| (a.as_str(), v.as_str())).collect();

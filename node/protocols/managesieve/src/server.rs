@@ -35,7 +35,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 const READ_CHUNK: usize = 8 << 10;
 /// The number of failed logins and invalid commands after which the connection is closed.
 const MAX_FAILURES: u32 = 10;
-/// The SASL profile of ManageSieve (RFC 5804 §2.1). The limit on commands also bounds responses.
+/// The SASL profile of ManageSieve (RFC 5804 §2.1). SASL responses need no limit of their own,
+/// because the maximum command length also applies to them.
 const SASL_PROFILE: SaslProfile =
     SaslProfile { equals_sign_is_empty: false, has_success_data: true, max_response: usize::MAX };
 
@@ -216,7 +217,8 @@ impl ManageSieveConnection {
 
     async fn start_tls(&mut self) -> ConnectionResult<()> {
         if !self.buffer.is_empty() {
-            // A man in the middle may have injected plaintext commands ahead of the client's.
+            // Input that was pipelined after STARTTLS may have been injected by a man in the
+            // middle, so the connection is closed.
             return Err(ClosedError);
         }
         self.send("OK\r\n").await?;

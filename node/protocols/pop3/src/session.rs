@@ -66,7 +66,7 @@ pub enum NextAction {
 /// The protocol state of one POP3 client.
 pub struct Pop3Session<P> {
     backend: P,
-    /// The connection keeps the capabilities up to date.
+    /// The capabilities that CAPA reports. The connection keeps them up to date.
     pub capabilities: Capabilities,
     user: Option<String>,
     maildrop: Option<Maildrop>,

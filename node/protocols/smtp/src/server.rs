@@ -29,8 +29,8 @@ pub struct Timeouts {
     pub data_idle: Duration,
     /// The timeout for a complete message.
     pub data_total: Duration,
-    /// The idle timeout after a dot line with a bare CR or LF, which the client may regard as the
-    /// end of data.
+    /// The idle timeout after a line that consists of a dot but has a bare CR or LF as a line
+    /// ending. The client may regard that line as the end of data and wait for a reply.
     pub bare_terminator: Duration,
     /// The timeout for the TLS handshake.
     pub handshake: Duration,

@@ -257,8 +257,9 @@ impl Session {
     }
 
     fn record_rejection(&mut self, mail: &MailFrom, recipients: Vec<String>, reply: Reply) {
-        // Excess recipients follow in another transaction, and a command out of sequence is not a
-        // delivery attempt.
+        // These two rejections are not recorded in message tracking. The client sends excess
+        // recipients in another transaction, and a command out of sequence is not a delivery
+        // attempt.
         if !matches!(reply, Reply::TooManyRecipients | Reply::BadSequence) {
             let sender =
                 mail.path.as_ref().map(|path| path.address.to_string()).unwrap_or_default();

@@ -1,5 +1,6 @@
-//! Verifies the hash chain of a volume. Each record contains the hash of its predecessor, and an
-//! erasure record describes the gaps that it leaves.
+//! Verifies the hash chain of an archive volume. Each record contains the hash of its predecessor.
+//! When retention erases records, it appends an erasure record that describes the resulting gaps,
+//! so that the chain can still be followed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,12 +39,15 @@ pub struct VerificationReport {
 #[derive(Default)]
 pub(crate) struct ChainVerifier {
     pub(crate) problems: Vec<String>,
-    /// The newest record that is never erased.
+    /// The newest record that retention never erases, which is any record that does not describe a
+    /// message. It can serve as the next seal.
     pub(crate) newest_permanent: Option<(Uid, BodyHash)>,
     erased: u64,
-    /// The numbers of the erasure records, with their hashes in the announced form.
+    /// The number of each erasure record, with the hash by which [`SealState::announced`]
+    /// identifies that erasure.
     erasures: Vec<(Uid, String)>,
-    /// The hash that the next record must have according to its successor, or `None` if unknown.
+    /// The hash that the next record to be checked must have, taken from the newer record that was
+    /// just checked. It is `None` if unknown.
     expected: Option<BodyHash>,
     gaps: BTreeMap<BodyHash, ChainGap>,
     /// The seals whose records have not been reached yet.
@@ -118,7 +122,8 @@ impl Archive {
         }
         let SealState { seal, erased: allowed, announced, .. } =
             SealState::load(&self.directory, volume.id)?;
-        // Earlier erasures were checked before they were sealed.
+        // Only erasures after the last seal must match an announcement by retention. Earlier
+        // erasures were checked before they were sealed.
         let sealed = seal.map_or(0, |seal| seal.number);
         let forged = (chain.erasures.iter())
             .find(|(number, hash)| *number > sealed && !announced.contains(hash))
@@ -150,9 +155,9 @@ impl Archive {
         Ok(false)
     }
 
-    /// Verifies one stage of a volume. The first stage (`after` is 0) checks the whole chain
-    /// against the last seal and any externally stored seals. Every stage reads a batch of
-    /// messages. The result reveals nothing about their content.
+    /// Performs one stage of a volume's integrity check. The first stage (`after` is 0) checks the
+    /// whole chain against the last seal and any externally stored seals. Every stage verifies a
+    /// batch of messages. The result reveals nothing about their content.
     pub async fn verify(
         &self,
         id: MailboxId,
@@ -182,7 +187,8 @@ impl Archive {
         let mut bytes = 0;
         for row in rows.next(BATCH_SIZE).await?.unwrap_or_default() {
             found.next = Some(row.stored.number).filter(|number| *number < volume.last);
-            // The chain verification has already reported the other cases.
+            // Rows without a readable record or without a message are skipped. The chain
+            // verification has already reported any damage to them.
             let (Some(_), Some(body)) = (row.record, row.stored.message) else { continue };
             match self.body(&volume, body).await {
                 Ok(message) => {

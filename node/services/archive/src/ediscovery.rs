@@ -211,7 +211,8 @@ impl ArchiveSearcher {
         let mut page = SearchPage::default();
         for month in volumes.chunk_by(|a, b| a.id.month() == b.id.month()).rev() {
             let begin = |volume: &Volume| {
-                // A volume that was created after the first page holds only newer mail.
+                // A volume of the cursor's month that the cursor does not list was created after
+                // the first page. It holds only newer mail and is skipped.
                 let unknown = if Some(volume.id.month()) == newest { 0 } else { Uid::MAX };
                 let last = cursor.get(&volume.id).copied().unwrap_or(unknown);
                 VolumeSearch::new(&self.archive, (*volume, last), (query, &filter))

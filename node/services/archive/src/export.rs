@@ -29,8 +29,8 @@ pub use verify::{ExportVerification, verify_export};
 
 /// The prefix of the audit log entry that records an export's fingerprint.
 pub const EXPORT_AUDIT_PREFIX: &str = "an export of the archive is complete, with the fingerprint ";
-/// The maximum number of messages in one export. The ZIP central directory stays in memory until
-/// the end.
+/// The maximum number of messages in one export. The limit is needed because the ZIP central
+/// directory stays in memory until the export ends.
 const MAX_EXPORT_MESSAGES: u64 = 100_000;
 const CHECKSUMS_FILE: &str = "SHA256SUMS";
 const METADATA_FILE: &str = "export.json";

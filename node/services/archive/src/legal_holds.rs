@@ -73,14 +73,15 @@ impl MailboxHolds {
     /// Returns the holds on an account's mailbox, even if the account was removed. This reads from
     /// memory and should be called again before each batch that is erased.
     pub fn for_account(directory: &Directory, account: AccountId) -> Self {
-        // A hold names one account, but several retained mailboxes may have had its address.
+        // Holds also apply by address, because a hold names only one account, but several retained
+        // mailboxes (those of removed users) may have had the held address.
         let retained = directory.retained_mailbox(account);
         let had_address = |address: &String| match &retained {
             Ok(Some(retained)) => {
                 retained.addresses.contains(address) || retained.guess == *address
             }
             Ok(None) => false,
-            // An unreadable record may list any address.
+            // An unreadable record may list any address, so the hold is assumed to apply.
             Err(_) => true,
         };
         let applies = |hold: &Hold| {

@@ -1,6 +1,9 @@
 //! The compliance archive: which mail is archived and for how long, who may search it, and the
 //! proof that it is unchanged.
 //!
+//! Archived mail is kept in volumes, each of which holds mail of one store and one month. Every
+//! message has a record with its envelope, and the records of a volume form a hash chain.
+//!
 //! Stores archive mail themselves, as directed by [`build_entry`]. All other operations go through
 //! [`Archive`] on any node.
 #![forbid(unsafe_code)]

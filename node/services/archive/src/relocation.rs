@@ -45,8 +45,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Copies the records that the destination lacks verbatim, so that any tampering remains
-    /// detectable.
+    /// Copies the records that the destination does not have yet. They are copied verbatim, so that
+    /// any tampering remains detectable.
     pub(crate) async fn copy_volume(&self, volume: Volume, target: Volume) -> Result<()> {
         let clock = &self.env.clock;
         let mut remaining = self.rows(volume, uid_range(target.last + 1, volume.last));
@@ -67,7 +67,8 @@ impl Archive {
                         .await?;
                 }
             }
-            // Sleeping for as long as the batch took leaves half the time for interactive users.
+            // Sleeping for as long as the batch took leaves the store free for interactive users
+            // half of the time.
             clock.sleep(clock.monotonic().saturating_sub(started)).await;
         }
         Ok(())

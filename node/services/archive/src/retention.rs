@@ -13,8 +13,8 @@ const DAY: u64 = 24 * 3600 * 1000;
 /// The maximum number of messages that one command erases, which limits how long other commands
 /// wait.
 const BATCH_SIZE: u32 = 500;
-/// The number of erasures after which a volume is sealed. Until then, the directory stores the hash
-/// of each.
+/// The number of erasures after which a volume is sealed. The limit is needed because the directory
+/// stores the hash of every erasure since the last seal.
 const MAX_UNSEALED_ERASURES: usize = 20;
 
 impl Archive {
@@ -67,13 +67,16 @@ impl Archive {
             let (numbers, gaps) = self.expired_records(&batch, now);
             if !numbers.is_empty() {
                 let mut sealing = SealState::load(&self.directory, volume.id)?;
-                // An erasure that failed earlier is announced again, but not counted twice.
+                // Each erasure is announced in the directory first, so that verification can tell
+                // it from a forged one. An erasure that failed earlier is announced again, but not
+                // counted twice.
                 if sealing.announced.insert(erasure_hash(&gaps)) {
                     sealing.erased += numbers.len() as u64;
                 }
                 let what = format!("retention erases {} messages", numbers.len());
                 self.save_seal_state(volume.id, &sealing, &what).await?;
-                // A hold may have been placed while the announcement was being written.
+                // The batch is checked again, because a legal hold may have been placed while the
+                // announcement was being written.
                 if self.expired_records(&batch, now).0 != numbers {
                     break;
                 }
@@ -87,7 +90,8 @@ impl Archive {
                     }
                 }
             }
-            // Sleeping for as long as the batch took leaves half the time for interactive users.
+            // Sleeping for as long as the batch took leaves the store free for interactive users
+            // half of the time.
             clock.sleep(clock.monotonic().saturating_sub(started)).await;
             started = clock.monotonic();
         }

@@ -46,8 +46,9 @@ pub struct ArchiveSearcher {
 }
 
 impl Archive {
-    /// Returns `None` if the account lacks the right. `actor` is the requester: the account itself,
-    /// or the command line acting on its behalf.
+    /// Returns a searcher that uses the account's search right, or `None` if the account lacks that
+    /// right. `actor` is the requester: the account itself, or the command line acting on its
+    /// behalf.
     pub fn searcher(&self, actor: Actor, account: AccountId) -> Option<ArchiveSearcher> {
         let right = SearchRight::for_account(&self.directory, account)?;
         Some(ArchiveSearcher { archive: self.clone(), right, account, actor })

@@ -64,7 +64,8 @@ impl RecordCursor<'_> {
         for mut stored in rows {
             let bytes = match stored.bytes.take().filter(|bytes| hash(bytes) == stored.link) {
                 Some(bytes) => bytes,
-                // The record may be in the body log, or another replica may have an intact copy.
+                // The row has no intact copy of the record, so the record is requested as a body.
+                // It may be stored in the body log, or another replica may have an intact copy.
                 None => match self.archive.body(&self.volume, stored.link).await {
                     Err(ArchiveError::Damaged(_) | ArchiveError::NotFound) => Bytes::new(),
                     other => other?,

@@ -11,7 +11,9 @@ use uuid::Uuid;
 
 use crate::{Archive, Result, rows::hex};
 
-/// A record that is never erased, and whose hash covers all earlier records.
+/// A seal, with which later tampering with an archive volume can be detected.
+///
+/// It identifies a record that is never erased and whose hash covers all earlier records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ArchiveSeal)]
 pub struct Seal {
@@ -21,16 +23,18 @@ pub struct Seal {
     pub hash: String,
 }
 
-/// The state of a volume that is stored in the directory.
+/// A volume's last seal and its erasures, stored in the directory rather than in the volume's
+/// store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SealState {
     /// The last seal.
     pub seal: Option<Seal>,
-    /// The number of messages whose erasure retention has announced.
+    /// The total number of messages that retention has announced for erasure. Verification reports
+    /// a problem if more messages than this were erased.
     pub erased: u64,
-    /// The hashes of the erasures announced since the last seal. A message count would not be
-    /// enough, because a gap can link the chain to any record.
+    /// The hashes of the erasures that retention has announced since the last seal. A message count
+    /// would not be enough, because a forged gap could link the chain to any record.
     pub announced: BTreeSet<String>,
     /// The integrity problem that blocks sealing and erasure, or empty if there is none.
     pub problem: String,

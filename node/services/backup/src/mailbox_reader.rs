@@ -18,8 +18,8 @@ use crate::BackupError;
 
 /// The number of bodies that are read concurrently.
 const CONCURRENT_READS: usize = 8;
-/// The maximum number of passes in which a mailbox must stop changing. Each pass reads only the
-/// changes since the previous one.
+/// The maximum number of read passes for a snapshot of a mailbox that keeps changing. Each pass
+/// reads only the changes since the previous one.
 const MAX_SNAPSHOT_PASSES: usize = 1000;
 /// The retry delay and timeout for a mailbox that is being moved or whose store has no leader.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -56,8 +56,8 @@ pub(crate) struct FolderChanges {
 }
 
 impl FolderChanges {
-    /// Returns an empty change set. `known` is used as the baseline only if `now` is a later state
-    /// of the same folder.
+    /// Returns an empty change set. `known` is the folder as of an earlier backup. It is used as
+    /// the baseline only if `now` is a later state of the same folder.
     fn from_baseline(known: Option<&Folder>, now: &Folder) -> Self {
         let is_same = |known: &&Folder| {
             (known.uid_validity, known.purpose) == (now.uid_validity, now.purpose)
@@ -79,7 +79,8 @@ pub(crate) struct MailboxReader<'a> {
     stores: &'a Stores,
     env: &'a Environment,
     pub(crate) mailbox: MailboxId,
-    /// The store of a mailbox that the directory does not track.
+    /// The store that holds the mailbox, if the directory does not track its location. This is the
+    /// case for archive volumes.
     store: Option<GroupId>,
     /// The number of requests sent to stores.
     pub(crate) requests: AtomicU64,
@@ -233,7 +234,8 @@ impl<'a> MailboxReader<'a> {
     /// resynchronise after a restore.
     async fn read_objects(&self, folder: &Folder, known: &mut FolderChanges) -> ReadResult<()> {
         let (mailbox, is_mail, folder) = (self.mailbox, folder.purpose.is_mail(), folder.id);
-        // The properties of mail folders record when their items entered the folder.
+        // Mail folders have no object rows, but their properties record when items entered the
+        // folder. Those properties exist only at cluster levels that support recoverable items.
         if is_mail && self.stores.level() < Request::RECOVERABLE_ITEMS_LEVEL {
             return Ok(Ok(()));
         }
@@ -316,7 +318,8 @@ impl<'a> MailboxReader<'a> {
         let Ok(Ok(Response::Items { items, .. })) = self.request(request).await else {
             return HashMap::new();
         };
-        // A serialised structure starts with its envelope.
+        // A serialised message structure starts with its envelope, so the envelope can be decoded
+        // without the rest.
         let envelope = |item: Item| Some((item.uid, postcard::from_bytes(&item.structure?).ok()?));
         items.into_iter().filter_map(envelope).collect()
     }

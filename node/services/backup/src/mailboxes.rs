@@ -10,7 +10,8 @@ use crate::{BackupError, MailboxOwner, NodeState, OwnerKind};
 pub(crate) struct ListedMailbox {
     pub(crate) id: MailboxId,
     pub(crate) owner: MailboxOwner,
-    /// The store of a mailbox that the directory does not track.
+    /// The store that holds the mailbox, if the directory does not track its location. This is the
+    /// case for archive volumes.
     pub(crate) store: Option<GroupId>,
 }
 
@@ -45,7 +46,8 @@ pub(crate) async fn list(parts: &NodeState) -> (Vec<ListedMailbox>, Option<Backu
             MailboxOwner { kind: OwnerKind::Retained, address, name: kept.display_name, domain };
         all.push(ListedMailbox { id: MailboxId(id.0), owner, store: None });
     }
-    // A user who was removed between the two listings appears twice.
+    // Duplicates are dropped, because a user who was removed between the two listings appears both
+    // as a user and as a retained mailbox.
     let mut seen = std::collections::HashSet::new();
     all.retain(|one| seen.insert(one.id));
     let volumes = match parts.stores.volumes().await {

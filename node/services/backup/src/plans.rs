@@ -44,7 +44,8 @@ pub struct BackupPlan {
     #[serde(rename = "rehearsal_days")]
     pub(crate) restore_test_days: u32,
     pub(crate) paused: bool,
-    /// The time at which the plan was created or resumed. No earlier run counts as missed.
+    /// The time at which the plan was created or resumed. Runs that were scheduled before this time
+    /// do not count as missed.
     pub(crate) since: Timestamp,
     /// The time at which the plan got its current target.
     pub(crate) placed: Timestamp,
@@ -149,7 +150,8 @@ impl BackupPlans {
             self.seal_secret(input.secret.as_ref().map(|text| text.as_str()), &location, same)?;
         let passphrase = input.passphrase.as_ref().map(|text| text.as_str());
         let (key, wrapped) = match same.filter(|_| input.secret.is_none() && passphrase.is_none()) {
-            // This path does not contact the target, so it works while the target is unavailable.
+            // The location, secret and passphrase are unchanged, so the target is not contacted.
+            // The plan can therefore be edited while the target is unavailable.
             Some(same) => (same.key.clone(), same.wrapped.clone()),
             None => {
                 self.prepare_repository(
@@ -224,8 +226,8 @@ impl BackupPlans {
     /// only read afterwards.
     pub async fn take_over(&self, actor: Actor, id: Uuid) -> Result<PlanView> {
         let (mut plan, repository) = (self.plan(id)?, self.repository(id)?);
-        // The passphrase may have changed after the restore point from which this cluster was
-        // restored.
+        // The wrapped key is reloaded from the target, because the passphrase may have changed
+        // since the backup from which this cluster was restored.
         plan.wrapped = repository.newest_key(&plan.wrapped).await?;
         plan.placed = self.env.clock.now();
         repository.acquire_token(self.cluster_id(), true).await?;

@@ -162,7 +162,8 @@ impl RestoreService {
         let view = self.jobs().view(&job);
         match view.state {
             RestoreState::Ready => {}
-            // The response was lost, or two clients sent the request.
+            // The restore has already been started, because a response was lost or two clients sent
+            // the request. The repeated request succeeds without any effect.
             RestoreState::Running | RestoreState::Done | RestoreState::Incomplete => {
                 return Ok(view);
             }

@@ -78,7 +78,7 @@ impl<P: SessionBackend> ImapSession<P> {
         Ok(())
     }
 
-    /// Describes a folder for the audit log of another mailbox.
+    /// Returns the name under which this folder appears in the audit log of another mailbox.
     fn describe_folder(&self, folder: &FolderLocation) -> String {
         let owner = self.backend.directory().and_then(|directory| {
             directory.address_of(&*directory.account(AccountId(folder.mailbox.0))?)

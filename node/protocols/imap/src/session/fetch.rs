@@ -213,7 +213,8 @@ impl<P: SessionBackend> ImapSession<P> {
         };
         let changed = match self.call_store(request).await {
             Ok(Response::Flagged { changed, .. }) => changed,
-            // Messages remain readable when the disk is full or the store has no quorum.
+            // A failure to set \Seen is only logged, so that messages remain readable when the disk
+            // is full or the store has no quorum.
             Err(CommandError::No(_, reason)) => {
                 tracing::warn!(target: "warning", cause = %reason, "a message that is being read cannot be marked as read");
                 return Ok(RangeSet::default());

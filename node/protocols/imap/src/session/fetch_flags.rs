@@ -13,7 +13,8 @@ pub(super) fn is_flags_only(items: &[FetchItem]) -> bool {
     items.iter().all(|item| matches!(item, FetchItem::Uid | FetchItem::Flags | FetchItem::ModSeq))
 }
 
-/// The most recently encoded flag list. Adjacent messages usually have the same flags.
+/// The most recently encoded flag list, which is reused because adjacent messages usually have the
+/// same flags.
 #[derive(Default)]
 struct EncodedFlagsCache {
     key: Option<(u8, u32)>,
@@ -50,7 +51,8 @@ impl<P: SessionBackend> ImapSession<P> {
                 Response::Flags { items: entries, keyword_sets, more } => {
                     (entries, keyword_sets, more)
                 }
-                // An older node responds with full items.
+                // A node that runs an older release responds with full items, so the flags are
+                // extracted from them.
                 Response::Items { items, more } => {
                     let (entries, keyword_sets) = from_items(items);
                     (entries, keyword_sets.into(), more)

@@ -15,7 +15,8 @@ impl<P: SessionBackend> ImapSession<P> {
     ) -> Result<OkResponse, CommandError> {
         let location = self.locate_for_create(raw_name).await?;
         let parent = self.acl_parent(&location).await?;
-        // Only the owner may assign special uses, such as the folder for sent mail.
+        // Only the mailbox owner may assign a special use, such as \Sent. A special use that
+        // another user requests is ignored.
         let purpose = if location.is_own() { purpose } else { FolderUse::None };
         let (mailbox, name) = (location.mailbox, location.name.clone());
         self.call_store(Request::CreateFolder { mailbox, name, purpose }).await?;
@@ -37,7 +38,8 @@ impl<P: SessionBackend> ImapSession<P> {
             Response::Refused(refusal) => return Err(refusal.into()),
             _ => {}
         }
-        // Folder ids are never reused, so rights that remain after a failure here grant nothing.
+        // A failure to remove the folder's shares is ignored. Folder ids are never reused, so a
+        // leftover share grants nothing.
         let shares = self.backend.directory().map(|all| all.unshare(location.owner(), folder.id.0));
         let _ = self.apply_directory_changes(shares.unwrap_or_default()).await;
         self.record_audit_entry(mailbox, ActivityLogAction::FolderDeleted(&location.name).entry())
@@ -66,7 +68,8 @@ impl<P: SessionBackend> ImapSession<P> {
         self.call_store(Request::RenameFolder { mailbox, from: from.name, to: to.name.clone() })
             .await?;
         self.record_audit_entry(mailbox, entry).await;
-        // The folder keeps its own rights, but its ancestors may be new.
+        // The renamed folder keeps its own rights. Any ancestors that the rename created still need
+        // their initial rights.
         self.inherit_acl(&to, ancestors(&to.name).collect(), parent.as_ref()).await
     }
 

@@ -203,7 +203,8 @@ impl<P: SessionBackend> ImapSession<P> {
         let mut folders = self.list_folders().await?;
         folders.retain(|folder| folder.subscribed);
         check_list_cost(std::slice::from_ref(&pattern), &folders)?;
-        // With `%`, a parent is listed in place of its subscribed descendants (RFC 3501 §6.3.9).
+        // If a subscribed folder does not match the pattern but an unsubscribed ancestor does, as
+        // happens with `%`, the ancestor is listed with \Noselect (RFC 3501 §6.3.9).
         let own: HashSet<&str> = folders.iter().map(|folder| folder.name.as_str()).collect();
         let hidden = folders.iter().map(|folder| folder.name.as_str());
         let mut parent_names: Vec<&str> =
@@ -214,7 +215,8 @@ impl<P: SessionBackend> ImapSession<P> {
         parent_names.sort_unstable();
         let names = parent_names.iter().map(|name| ("\\Noselect", *name));
         let own = folders.iter().filter(|folder| matches(&pattern, &folder.name)).map(|folder| {
-            // Older clients understand only \Noselect.
+            // A deleted folder also gets \Noselect, because older clients do not understand
+            // \NonExistent.
             let attributes = if folder.is_present() { "" } else { "\\NonExistent \\Noselect" };
             (attributes, folder.name.as_str())
         });

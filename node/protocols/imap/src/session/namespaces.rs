@@ -32,7 +32,7 @@ struct SharedMount {
 
 impl SharedMount {
     fn new(directory: &Directory, viewer: &Account, view: MailboxView) -> Option<Self> {
-        // Rooms have no mail.
+        // Accounts that are not users, such as rooms, have no mail and are not listed.
         let owner = Some(&view.owner).filter(|owner| owner.user().is_some())?;
         let name = owner.name.replace('/', "_");
         let prefix = match owner.domain == viewer.domain {
@@ -52,8 +52,8 @@ pub(super) struct FolderLocation {
     pub(super) mailbox: MailboxId,
     /// The folder name in the store.
     pub(super) name: String,
-    /// The user's view of the mailbox. It is `None` only for the session's own mailbox, if there is
-    /// no directory entry for it.
+    /// The user's access to the mailbox. It is `None` only for the session's own mailbox when the
+    /// directory has no entry for that mailbox.
     view: Option<MailboxView>,
     /// The prefix that turns a name in the store into the name that the client uses.
     prefix: String,
@@ -162,7 +162,7 @@ impl<P: SessionBackend> ImapSession<P> {
             Some(FolderLocation { mailbox: view.mailbox(), name, view: Some(view), prefix })
         };
         let Some(location) = self.mounts().into_iter().find_map(within) else { return Ok(own) };
-        // For a new name, the nearest existing ancestor determines the mailbox.
+        // A new folder is created in the mailbox that contains its nearest existing ancestor.
         let nearest =
             std::iter::once(own.name.as_str()).chain(ancestors(&own.name).filter(|_| is_new));
         let nearest: Vec<&str> = nearest.collect();

@@ -68,7 +68,8 @@ impl<P: SessionBackend> ImapSession<P> {
         }
         let (mut uids, modseq) = found?;
         if !uid {
-            // Messages that the client does not know yet have no sequence number.
+            // A message that has not been reported to the client yet has no sequence number, so it
+            // is left out of the result.
             uids = uids.intersect(self.load_seq_map().await?.uids());
         }
         Ok(SearchMatches {
@@ -90,7 +91,8 @@ impl<P: SessionBackend> ImapSession<P> {
         let request = Request::Search { mailbox, folder, query: query.clone() };
         match self.call_until_complete(&request, out).await? {
             Response::Found { uids, modseq } => Ok((uids.into(), modseq)),
-            // The store would have to read too many messages for one request.
+            // The store would have to read too many messages for one request, so the search is
+            // split into batches.
             Response::Refused(Refusal::Limit(_)) => self.search_in_batches(query, out).await,
             Response::Refused(refusal) => Err(refusal.into()),
             _ => Err(CommandError::unexpected_response()),
@@ -119,14 +121,15 @@ impl<P: SessionBackend> ImapSession<P> {
                 out.flush().await?;
                 last_progress = started;
             }
-            // The last batch also covers the messages that the client does not know yet.
+            // The last batch has no upper UID bound, so that it also covers messages that have not
+            // been reported to the client yet.
             let last = batch_end_uid(&known, from, size);
             let batch_query = Query::Uids(RangeSet::span(from, last.unwrap_or(u32::MAX)).into());
             let batch_query = Query::And(vec![batch_query, query.clone()]);
             let request = Request::Search { mailbox, folder, query: batch_query };
             let (uids, modseq) = match self.call_until_complete(&request, out).await? {
                 Response::Found { uids, modseq } => (uids, modseq),
-                // The batch exceeded the store's time limit.
+                // The batch exceeded the store's time limit, so it is retried with fewer messages.
                 Response::Refused(Refusal::Limit(_)) if size > 1 => {
                     size = (size / 8).max(1);
                     continue;
@@ -183,7 +186,7 @@ fn batch_end_uid(known: &RangeSet, from: u32, size: u32) -> Option<u32> {
     None
 }
 
-/// Returns the new value of `$` (RFC 5182 §2.4).
+/// Returns the UIDs that SAVE stores as the saved search result, `$` (RFC 5182 §2.4).
 pub(super) fn saved_result(
     uids: &RangeSet,
     options: SearchOptions,

@@ -72,9 +72,10 @@ impl<P: SessionBackend> ImapSession<P> {
         Ok(conflicting)
     }
 
-    /// Executes STORE with `.SILENT`. The client's own change is not reported, but earlier changes
-    /// by other sessions must be. Messages whose state the client knows are therefore changed first
-    /// and silently. The rest are changed afterwards and reported with all their flags.
+    /// Executes STORE with `.SILENT`, which suppresses the response for the client's own change but
+    /// not for earlier changes by other sessions. Messages without unreported changes are therefore
+    /// updated first, silently. The remaining messages are updated afterwards and reported with all
+    /// their flags.
     async fn store_silently<W: ResponseStream>(
         &mut self,
         uids: &RangeSet,

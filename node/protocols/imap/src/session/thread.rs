@@ -44,7 +44,7 @@ async fn write_threads<W: ResponseStream>(
         out.writer.text(" ");
     }
     let has_siblings = find_siblings(threads);
-    // The depths at which a parenthesis is open.
+    // The thread depths of the parentheses that have not been closed yet.
     let mut open: Vec<u32> = Vec::new();
     let mut after_number = false;
     for ((uid, depth), has_siblings) in threads.iter().zip(has_siblings) {

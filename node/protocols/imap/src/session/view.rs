@@ -113,11 +113,12 @@ pub(crate) struct FolderView {
     pub(crate) uid_next: Uid,
     /// The number of messages that the client knows.
     pub(crate) exists: u32,
-    /// Loaded on first use, so that SELECT reads no items.
+    /// The mapping between sequence numbers and UIDs. It is loaded on first use, so that SELECT
+    /// reads no items.
     pub(crate) seq_map: Option<SequenceMap>,
     /// The modseqs of the changes that this session made and has already reported.
     pub(crate) own_modseqs: HashSet<ModSeq>,
-    /// The value of `$` (RFC 5182).
+    /// The saved search result, which commands refer to as `$` (RFC 5182).
     pub(crate) saved_search: RangeSet,
     /// Whether the folder may have unreported changes.
     pub(crate) dirty: bool,
@@ -142,15 +143,16 @@ impl FolderView {
             seq_map: None,
             own_modseqs: HashSet::new(),
             saved_search: RangeSet::default(),
-            // The folder may have changed between reading its counters and starting the watch.
+            // The first check for changes is always made, because the folder may have changed after
+            // its counters were read and before the session subscribed to change notifications.
             dirty: true,
             folder,
         }
     }
 
-    /// Reconstructs the UIDs that the client knows from the current ones, by excluding later
-    /// arrivals and adding the messages expunged since. Returns whether the count matches the last
-    /// EXISTS response.
+    /// Builds the sequence map from the folder's current UIDs, by excluding the messages that have
+    /// not been reported yet and adding those whose expunge has not been reported yet. Returns
+    /// whether the resulting count matches the last EXISTS response.
     pub(crate) fn init_seq_map(&mut self, current_uids: RangeSet, vanished: &RangeSet) -> bool {
         let known_uids = match self.uid_next.checked_sub(1) {
             None | Some(0) => RangeSet::default(),

@@ -88,8 +88,8 @@ impl SetError {
     }
 }
 
-/// Earlier records may already have been changed, so the method continues and reports a result for
-/// each record.
+/// Converts a method error into the error of a single record. Earlier records may already have been
+/// changed, so the method continues and reports a result for each record.
 impl From<MethodError> for SetError {
     fn from(error: MethodError) -> Self {
         Self::new(error.kind, error.description)

@@ -14,8 +14,8 @@ pub struct MethodResponses {
     responses: Vec<(String, Value, String)>,
     /// The estimated size of the responses in bytes.
     size: usize,
-    /// The estimated number of bytes traversed and copied for result references. Each reference can
-    /// double the size of the responses.
+    /// The estimated number of bytes traversed and copied for result references. It is tracked
+    /// because each reference can double the size of the responses.
     referenced_bytes: usize,
 }
 

@@ -22,8 +22,8 @@ const REQUEST_LIMIT: ConcurrencyLimit = ("requests", limits::MAX_CONCURRENT);
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time after which a request starts no further method call.
 const REQUEST_TIME_LIMIT: Duration = Duration::from_secs(90);
-/// An alias for the id of the user's own account. The web UI queries the inbox before it has
-/// fetched the Session object.
+/// An alias for the id of the user's own account. It lets the web UI query the inbox before it has
+/// learnt the real id from the Session object.
 const OWN_ACCOUNT_ALIAS: &str = "me";
 
 pub(super) async fn handle_request(
@@ -41,8 +41,8 @@ pub(super) async fn handle_request(
         Ok(request) => request,
         Err(error) => return error_response(&error),
     };
-    // The request runs in its own task so that a client disconnect cannot interrupt it. A message
-    // that has been sent must also be moved out of Drafts.
+    // The request runs in its own task so that a client disconnect cannot interrupt it halfway, for
+    // example after a message has been sent but before it is moved out of Drafts.
     let task = tokio::spawn(posthouse_store::Actor::current().scope(async move {
         let _permit = permit;
         process_request(context, viewer, request).await
@@ -91,7 +91,8 @@ async fn process_request(context: Arc<JmapContext>, viewer: Viewer, request: Req
     };
     let (mut responses, mut calls) = (MethodResponses::default(), VecDeque::from(calls));
     let started = context.env.clock.monotonic();
-    // This counts the implicit calls at the front of the queue, which are never skipped.
+    // The number of implicit calls at the front of the queue. They run even if the request has
+    // reached its time limit or response size limit.
     let mut implicit_calls = 0_usize;
     while let Some(Invocation { name, arguments, id }) = calls.pop_front() {
         let is_late = context.env.clock.monotonic().saturating_sub(started) > REQUEST_TIME_LIMIT;

@@ -35,7 +35,8 @@ const COALESCE_DELAY: Duration = Duration::from_millis(200);
 /// The delay before states that could not be read are requested again. It is also the time that a
 /// new stream waits for a concurrency permit.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
-/// The maximum time without output. The HTTP listener closes idle connections.
+/// The maximum time without output, after which a keepalive is sent so that the HTTP listener does
+/// not close the connection as idle.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 /// The time after which the stream ends. The client then reconnects and is authenticated again.
 const MAX_STREAM_DURATION: Duration = Duration::from_secs(10 * 60);
@@ -57,7 +58,8 @@ struct EventStream {
     events: Receiver<Event>,
     updates: Receiver<DirectoryUpdate>,
     accounts: BTreeMap<MailboxId, JmapAccount>,
-    /// The viewer's own directory documents, as last seen.
+    /// The viewer's identities, Sieve scripts, preferences and shares as last read from the
+    /// directory. They are kept to detect changes.
     documents: Vec<(Vec<u8>, Arc<str>)>,
     /// The states that the client is known to have.
     sent_states: BTreeMap<(MailboxId, &'static str), String>,
@@ -99,13 +101,15 @@ pub(super) async fn handle_event_source(
     };
     stream.refresh_accounts();
     stream.poll_states().await;
-    // A reconnecting client has missed changes unless the current states match its last event id.
+    // If the current states do not match the last event id of a reconnecting client, the client has
+    // missed changes, so all states are sent again.
     let last = headers.get("last-event-id");
     if last.is_some_and(|last| last.as_bytes() != stream.event_id().as_bytes()) {
         stream.sent_states.clear();
         stream.mark_all_dirty();
     }
-    // No blank line follows the comment, because some clients treat that as an event without data.
+    // The stream starts with an EventSource comment line. No blank line follows it, because some
+    // clients would treat that as an event without data.
     let first = futures_util::stream::iter([": listening\n".to_owned()]);
     let events = futures_util::stream::unfold(stream, |mut stream| async {
         Some((stream.next_event().await?, stream))
@@ -167,7 +171,7 @@ impl EventStream {
             self.accounts.iter().filter(has_changed).map(|(id, _)| *id).collect();
         changed_accounts.into_iter().for_each(|mailbox| self.mark_dirty(mailbox));
         // A directory update does not identify the owner of the changed document, so the viewer's
-        // documents are compared.
+        // documents are compared with the copy from the previous update.
         let own = self.viewer.id().0;
         let spaces = [
             DocumentSpace::Identity,

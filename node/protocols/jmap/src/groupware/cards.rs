@@ -81,8 +81,8 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
         + book.as_ref().map_or(0, |book| book.cards.len())
         < 1_000;
     let search = move |_: &_| {
-        // Autocompletion needs only the first few matches, so the search stops early where the
-        // window allows it.
+        // Autocompletion needs only the first few matches, so the search stops early unless the
+        // query has an anchor, a negative position or a request for the total.
         let first = usize::try_from(window.position.unwrap_or(0)).ok();
         let first = first.filter(|_| window.anchor.is_none() && !window.wants_total());
         let max = first.map_or(usize::MAX, |first| first.saturating_add(window.max_ids()));

@@ -18,7 +18,8 @@ use crate::{
     server::{JmapAccount, JmapContext, MethodCall, MethodResult, TypeStatesResult, Viewer},
 };
 
-/// The components of a state string. All folders of a mailbox share one modseq counter.
+/// The components of a state string. A single modseq is enough, because all folders of a mailbox
+/// share one modseq counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RecordState {
     pub(super) modseq: ModSeq,
@@ -94,8 +95,8 @@ pub(super) async fn states(
         return Ok(Vec::new());
     }
     let all = context.folder_views(viewer, account).await?;
-    // The cached state is used, so that push notifications for mail do not wait while up to 100,000
-    // cards are regenerated.
+    // The cached state of the global address list is used, so that push notifications for mail do
+    // not wait while up to 100,000 of its cards are regenerated.
     let gal_state = context.calendar_service.cached_address_list_token(&viewer.identity.account);
     let states_of_kind = |kind: RecordKind| {
         let (views, (folder, record)) = (views_of_kind(&all, kind), kind.type_names());
@@ -119,8 +120,8 @@ pub(super) async fn changes(
     let since = since.ok_or_else(ChangesRequest::cannot_calculate)?;
     let (mut present, mut removed) = (BTreeMap::new(), BTreeMap::<ModSeq, ObjectRow>::new());
     for view in views.iter().filter(|view| view.folder.modseq > since.modseq) {
-        // With free/busy access only, it is not known which of the objects counted as busy time in
-        // the old state.
+        // Changes cannot be calculated for a viewer with only free/busy access, because it is not
+        // known which objects counted as busy time in the old state.
         if view.masking_key.is_some() {
             return Err(ChangesRequest::cannot_calculate());
         }
@@ -137,7 +138,8 @@ pub(super) async fn changes(
         )
         .await?
         {
-            // Only the latest tombstone of an object is kept. Earlier ones were left by moves.
+            // An object leaves a tombstone each time it is moved or deleted. Only its latest
+            // tombstone is kept.
             if removed.get(&one.row.created).is_none_or(|known| known.modseq < one.row.modseq) {
                 removed.insert(one.row.created, one.row);
             }
@@ -147,8 +149,9 @@ pub(super) async fn changes(
     removed.retain(|born, _| *born <= since.modseq && !alive.contains(born));
     let (new, old): (Vec<_>, Vec<_>) =
         present.into_values().partition(|row| row.created > since.modseq);
-    // Reusing a resource name hides the tombstone of the previous object, and a sharee cannot see
-    // where an object was moved to.
+    // The changes cannot be calculated in two cases. If the counts do not add up, a tombstone is
+    // missing because a new object reused its resource name. If an object left a shared folder, the
+    // sharee cannot see whether it was deleted or moved.
     let counts_match =
         since.count.checked_add(new.len() as u64) == Some(now.count + removed.len() as u64);
     if !counts_match || !removed.is_empty() && !call.account.is_own() {
@@ -164,8 +167,9 @@ pub(super) async fn changes(
         let names =
             book.changes_since(&since.gal_state).ok_or_else(ChangesRequest::cannot_calculate)?;
         let [created, _, destroyed] = &mut ids;
-        // The global address list does not track earlier membership. Reporting a changed card as
-        // created makes the client fetch it, which is correct in both cases.
+        // The global address list does not record whether a changed card existed in the old state.
+        // The card is reported as created, which makes the client fetch it whether it is new or
+        // updated.
         for name in names {
             let id = name.strip_suffix(".vcf").and_then(|id| id.parse().ok());
             let list = if book.card(name).is_some() { &mut *created } else { &mut *destroyed };

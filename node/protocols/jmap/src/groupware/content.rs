@@ -90,8 +90,8 @@ fn derive_properties(
 
 fn patch_record(old: &Value, patch: &Object) -> Result<Value, SetError> {
     let mut new = old.as_object().cloned().unwrap_or_default();
-    // A client cannot know that a map property is still absent, so the map is created before its
-    // entry is patched.
+    // A client may patch an entry of a map property that the record does not have yet, so an empty
+    // map is created first.
     for (map, _) in
         patch.keys().filter_map(|path| path.split_once('/')).filter(|(_, key)| !key.contains('/'))
     {

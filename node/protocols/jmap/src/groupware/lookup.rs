@@ -43,7 +43,7 @@ impl JmapContext {
 
 /// Returns the folders that accept `kind`. The default folder for new records comes first.
 pub(super) fn views_of_kind(all: &[CollectionView], kind: RecordKind) -> Vec<CollectionView> {
-    // Free/busy access applies only to events.
+    // A folder to which the viewer has only free/busy access is included only for events.
     let accepts_kind = |place: &&CollectionView| {
         kind.is_accepted_by(&place.folder)
             && (kind == RecordKind::Event || place.masking_key.is_none())

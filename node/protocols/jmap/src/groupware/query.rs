@@ -228,7 +228,8 @@ pub(super) async fn query(
     }
     let expand_recurrences =
         kind == RecordKind::Event && arguments.get("expandRecurrences") == Some(&Value::Bool(true));
-    // A daylight saving transition can make a year one hour longer.
+    // The limit has an extra hour, because a daylight saving transition can make a year one hour
+    // longer.
     if expand_recurrences && span.to - span.from > MAX_FREE_BUSY_RANGE + 3600 {
         return Err(MethodError::invalid_arguments(
             "expandRecurrences needs after and before, at most 366 days apart",

@@ -48,8 +48,8 @@ pub(super) fn share_with(directory: &Directory, view: &CollectionView, kind: Rec
     if all.is_empty() { Value::Null } else { all.into() }
 }
 
-/// Returns the access level that a rights object grants. A right that covers only part of a level
-/// does not grant that level.
+/// Returns the access level that a rights object grants. Rights that cover only part of a level do
+/// not grant that level.
 fn access_level(kind: RecordKind, rights: &Value) -> Option<ShareAccess> {
     let is_partial = |name: &str| ["mayWriteOwn", "mayUpdatePrivate", "mayRSVP"].contains(&name);
     let granted =

@@ -39,7 +39,8 @@ pub(super) async fn download(
     Query(params): Query<DownloadParams>,
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
-    // The web UI trusts scripts and styles from its own origin, but blobs are untrusted content.
+    // A browser must not load a blob as a script, style sheet or similar resource. The web UI
+    // trusts such resources from its own origin, but blobs are untrusted content.
     let destination =
         headers.get("sec-fetch-dest").and_then(|value| value.to_str().ok()).unwrap_or_default();
     if ["script", "work", "style", "xslt", "manifest"].iter().any(|word| destination.contains(word))
@@ -49,7 +50,8 @@ pub(super) async fn download(
     let _permit = acquire_permit(&context, &viewer, "downloads").await?;
     let mail = MailAccount::from_id(&context, &viewer, &account).await?;
     let bytes = blobs::read(&mail, &blob).await?.ok_or_else(HttpError::not_found)?;
-    // An unencoded plus sign arrives as a space.
+    // An unencoded plus sign in the media type, as in `image/svg+xml`, arrives as a space and is
+    // restored here.
     let kind =
         params.kind.map(|kind| if kind.contains(';') { kind } else { kind.replace(' ', "+") });
     let is_type =

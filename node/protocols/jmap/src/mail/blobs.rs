@@ -19,8 +19,8 @@ use crate::{
 
 /// The maximum nesting depth of messages in a blob id.
 const MAX_DEPTH: usize = 8;
-/// Limits the data read to collect the parts of a new message, as a multiple of the maximum message
-/// size.
+/// To collect the parts of a new message, the server reads source blobs of at most this many times
+/// the maximum message size in total.
 const MAX_SOURCE_FACTOR: usize = 4;
 
 pub(crate) fn email_blob_id(id: EmailId) -> String {
@@ -90,7 +90,8 @@ pub(super) async fn read_all(
     }
     let (mut found, mut bytes_read) = (BTreeMap::<String, Bytes>::new(), 0);
     for (whole, parts) in wanted {
-        // Extracting a nested message requires reading the entire outer message.
+        // Extracting a nested message requires reading the entire outer message, so `max` bytes are
+        // added to the amount read.
         bytes_read += if whole.contains('-') { max } else { 0 };
         if bytes_read > MAX_SOURCE_FACTOR * max {
             return Ok(None);

@@ -62,8 +62,8 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
             .chain(["id"])
             .filter_map(|name| Some((name.to_owned(), stored_property(&email, name)?)))
             .collect();
-        // Address lists, which can have thousands of recipients, are the only large stored
-        // properties.
+        // Only address lists count against the response budget here. They can have thousands of
+        // recipients, and all other stored properties are small.
         let address_count =
             record.values().filter_map(Value::as_array).map(Vec::len).sum::<usize>();
         budget.consume(address_count * 128)?;

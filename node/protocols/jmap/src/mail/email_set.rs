@@ -112,7 +112,7 @@ fn parse_edit(
     let (mut added, mut removed) = (Flags::default(), Flags::default());
     for (path, value) in parse_patch(patch)? {
         let path: Vec<_> = path.iter().map(String::as_str).collect();
-        // Some clients send `false` instead of `null`.
+        // To remove an entry, some clients send `false` instead of `null`, so both are accepted.
         let is_set = value.as_bool().or(value.is_null().then_some(false));
         match (path.as_slice(), is_set) {
             (["keywords"], _) => flags.push((FlagChange::Replace, keywords::to_flags(value)?)),

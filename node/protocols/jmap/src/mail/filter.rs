@@ -25,7 +25,8 @@ pub(super) const SORT_PROPERTIES: [&str; 9] = [
 ];
 /// The maximum length of a search text in bytes.
 const MAX_TEXT_LEN: usize = 1000;
-/// A folder id that is never assigned.
+/// A folder id that is never assigned. It replaces an unparsable id in a filter, so that the id
+/// matches no folder.
 const NO_FOLDER: FolderId = FolderId(0);
 
 pub(super) fn parse(

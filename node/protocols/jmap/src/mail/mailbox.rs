@@ -38,7 +38,8 @@ pub(super) fn records(mail: &MailAccount, all: &[EmailFolder]) -> Vec<Value> {
     let mut roles = ROLES.to_vec();
     let mut record = |(EmailFolder { folder, counts }, access): (&EmailFolder, ShareAccess)| {
         let role_index = ROLES.iter().position(|(purpose, _)| *purpose == folder.purpose);
-        // IMAP allows two folders with the same special use, but JMAP assigns each role only once.
+        // IMAP allows two folders with the same special use, but a JMAP role must be unique, so
+        // only the first such folder gets the role.
         let role = roles
             .iter()
             .position(|(purpose, _)| *purpose == folder.purpose)

@@ -232,7 +232,8 @@ impl FolderTree {
             id.0,
         );
         changes.extend(sharing::share_changes(mail, id, &[], &wanted));
-        // The folder exists even if these steps fail, and the response reports its actual state.
+        // Errors from sharing and subscribing are ignored. The folder has already been created, and
+        // the response reports its actual state.
         let _ = (self.change_directory(changes).await, self.subscribe(id, name, subscribed).await);
         Ok(id)
     }
@@ -245,7 +246,8 @@ impl FolderTree {
     ) -> Result<Value, SetError> {
         let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
         let mut old = self.record(folder.id).ok_or_else(SetError::not_found)?;
-        // An empty map lets a patch add the first sharee.
+        // A null `shareWith` is replaced with an empty map, so that a patch can add the first
+        // sharee.
         if old["shareWith"].is_null() && changes.keys().any(|path| path.starts_with("shareWith/")) {
             old["shareWith"] = json!({});
         }
@@ -281,7 +283,8 @@ impl FolderTree {
         if is_changed("isSubscribed") {
             self.subscribe(folder.id, name, subscribed).await?;
         }
-        // The sort order is derived from the role, so the response reports the unchanged value.
+        // The sort order is derived from the role and cannot be set. If the client tried to change
+        // it, the response reports the unchanged value.
         Ok(if is_changed("sortOrder") {
             json!({ "sortOrder": old["sortOrder"] })
         } else {
@@ -324,8 +327,8 @@ impl FolderTree {
         if self.folders.iter().any(|one| is_descendant(&one.folder.name, &folder.name)) {
             return Err(has_child_error());
         }
-        // The store deletes a folder by name, so both the name and the message counts must be
-        // current.
+        // The folder is read again, because the store deletes it by name and because the check for
+        // remaining messages needs current counts.
         let now = mail.emails.folders().await?.value;
         let now = now.iter().map(|one| &one.folder).find(|now| now.id == folder.id);
         let folder = now.ok_or_else(SetError::not_found)?;
@@ -334,8 +337,9 @@ impl FolderTree {
         }
         let (mailbox, name) = (mail.account.mailbox(), folder.name.clone());
         self.store_request(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
-        // IMAP would keep the subscription, so it is removed explicitly. Folder ids are never
-        // reused, so shares that remain after an error grant nothing.
+        // The store keeps the subscription of a deleted folder, as IMAP requires, so it is removed
+        // explicitly. A failure to remove the shares is ignored, because folder ids are never
+        // reused and a leftover share grants nothing.
         let _ = self.store_request(Request::Subscribe { mailbox, name, subscribed: false }).await;
         let _ = self
             .change_directory(mail.context.directory.unshare(mail.account.owner.id, folder.id.0))

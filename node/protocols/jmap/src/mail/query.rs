@@ -9,7 +9,8 @@ use crate::{
     server::{MethodCall, MethodResult},
 };
 
-/// The maximum number of store requests for one query that the store reports as unfinished.
+/// The maximum number of times that a query is sent to the store while the store reports it as
+/// unfinished.
 const MAX_QUERY_ROUNDS: usize = 6;
 
 /// Rewrites a filter such as `{"inMailboxRole": "inbox"}` to `inMailbox`. The web UI queries the
@@ -64,8 +65,8 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
         }
     };
     let emails: Vec<_> = found.value.ids.iter().map(|(id, _)| ids::email(*id)).collect();
-    // The results grow while mail is being indexed, although no email changes, so partial results
-    // need a distinct state.
+    // While mail is being indexed, the results grow although no email changes. Partial results
+    // therefore get a different query state from complete ones.
     let state = mail.state(found.state) + if found.complete { "" } else { "-part" };
     let mut response =
         window.response(&state, found.value.position, &emails, found.value.total.unwrap_or(0));

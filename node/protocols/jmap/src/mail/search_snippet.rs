@@ -79,7 +79,7 @@ fn collect_search_terms(filter: &EmailFilter, all: &mut Vec<FullTextQuery>) {
         EmailFilter::FullText(TextField::Body, text) => (SearchField::Body, text),
         _ => return,
     };
-    // Each term costs another pass over every text.
+    // The number of terms is limited, because each term costs another pass over every text.
     if all.len() < 16 {
         all.push(FullTextQuery { field, text: text.clone() });
     }

@@ -82,14 +82,15 @@ pub(super) async fn handle_view(
         };
         document = run_blocking(&context, &viewer, add).await?;
     }
-    // The browser's print dialogue counts as a modal.
+    // The print view needs `allow-modals`, because the sandbox blocks the browser's print dialogue
+    // as a modal.
     let policy = options.print.then(|| VIEW_CSP.replacen("sandbox ", "sandbox allow-modals ", 1));
     let policy = policy.map(|policy| [(header::CONTENT_SECURITY_POLICY, policy)]);
     Ok((policy, Html(document.finish())).into_response())
 }
 
-/// Adds the security headers for framing. Error responses need them too, because a message may have
-/// been deleted by the time the frame requests it.
+/// Adds the security headers with which the web UI can show a response in a frame. Error responses
+/// need them too, because a message may have been deleted by the time the frame requests it.
 pub(super) async fn add_frame_headers(mut response: Response) -> Response {
     for (name, value) in [
         (header::CONTENT_SECURITY_POLICY, VIEW_CSP),

@@ -193,8 +193,8 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
             format!("{address} is not an address of yours"),
         ));
     }
-    // Identities whose address the user has lost are invisible and cannot be destroyed by the
-    // client, so they are deleted here.
+    // If the user may not send from an identity's address any more, the client can neither see nor
+    // destroy that identity. Such identities are deleted here, before the others are counted.
     let mut custom_count = 0;
     for (id, document) in documents(directory, &call.viewer) {
         match document.get("email").and_then(Value::as_str) {

@@ -60,7 +60,8 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         return Ok(Value::Null);
     }
     let text = Value::from(record).to_string();
-    // Patches can nest the record more deeply than the JSON parser accepts.
+    // The result is parsed again, because patches can nest the record more deeply than the JSON
+    // parser accepts, which would make the stored preferences unreadable.
     if text.len() > MAX_JSON_SIZE || serde_json::from_str::<Value>(&text).is_err() {
         return Err(SetError::new(
             "tooLarge",

@@ -57,7 +57,8 @@ fn load_scripts(context: &JmapContext, viewer: &Viewer) -> Vec<ScriptDocument> {
     let assigned: Vec<String> = all.iter().map(|one| one.id.clone()).collect();
     for one in all.iter_mut().filter(|one| one.id.is_empty()) {
         one.id = format!("r{}", &blake3::hash(one.script.name.as_bytes()).to_hex()[..24]);
-        // The derived id may belong to a script that had this name before it was renamed.
+        // The derived id may already belong to a script that had this name before it was renamed,
+        // so the id is extended until it is unique.
         while assigned.contains(&one.id) {
             one.id.push('x');
         }

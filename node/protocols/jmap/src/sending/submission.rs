@@ -127,7 +127,8 @@ pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodR
     let changes = ChangesRequest::parse(&arguments)?;
     let since = parse_state(&changes.since_state).ok_or_else(ChangesRequest::cannot_calculate)?;
     let found = load_all(call).await?;
-    // Old submissions expire without a tombstone, which only the count reveals.
+    // Old submissions expire without leaving a tombstone. An expiry is detected by comparing the
+    // number of remaining submissions with the count in the client's state.
     let is_complete = |(store, (last, count)): (&u64, &(u64, usize))| {
         found.all.iter().filter(|(at, one)| at.0 == *store && one.created <= *last).count()
             == *count
@@ -171,7 +172,7 @@ fn evaluate_condition(name: &str, value: &Value, record: &Value) -> Option<bool>
 
 pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let mut query = QueryRequest::parse(&arguments)?;
-    // RFC 8621 §7.3 calls this sort property `sentAt`.
+    // RFC 8621 §7.3 names the sort property `sentAt`, but the record's property is `sendAt`.
     for key in query.sort.iter_mut().filter(|key| key.property == "sentAt") {
         "sendAt".clone_into(&mut key.property);
     }

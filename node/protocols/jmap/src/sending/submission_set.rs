@@ -246,8 +246,8 @@ async fn create(
         sent_copy_mailbox: is_filed.then(|| call.account.mailbox()),
     };
     match context.submission_service.submit(request).await.map_err(to_set_error)? {
-        // A retry overtook this request and was then cancelled. The call fails so that the email
-        // remains a draft.
+        // A retry of this request was accepted first, and that submission has since been cancelled.
+        // The call fails so that the email remains a draft.
         accepted if accepted.status == UndoStatus::Cancelled => {
             Err(SetError::forbidden("it was called back"))
         }
@@ -305,7 +305,7 @@ fn attachment_size(part: &BodyPart) -> u64 {
     let stored = u64::from(part.end.saturating_sub(part.body));
     match part.encoding.as_str() {
         _ if is_text => 0,
-        // The padding is not inspected, so its maximum of two bytes is subtracted.
+        // The base64 padding is not inspected, so the maximum of two padding bytes is subtracted.
         "base64" => (stored.saturating_sub(2 * u64::from(part.lines)) / 4 * 3).saturating_sub(2),
         _ => stored,
     }

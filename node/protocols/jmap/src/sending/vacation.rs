@@ -30,7 +30,7 @@ pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {
     let (rules, active) =
         web_ui_rules(&scripts(&context.directory, viewer.id().0)).unwrap_or_default();
     let OutOfOffice { enabled, from, until, subject, text, .. } = rules.away;
-    // Scripts evaluate dates in UTC.
+    // The Sieve script evaluates dates in UTC, so each day starts at midnight UTC.
     let start_of_day = |day: &str| parse_date(&format!("{}T00:00:00Z", day.trim()));
     let non_empty = |text: String| Some(text).filter(|text| !text.is_empty());
     json!({

@@ -49,7 +49,8 @@ impl From<Refusal> for MethodError {
         let kind = match &refusal {
             Refusal::StateTooOld => "cannotCalculateChanges",
             Refusal::PreconditionFailed => "stateMismatch",
-            // The mailbox of a new user is created shortly after the account.
+            // A missing mailbox is a temporary error, because the mailbox of a new user is created
+            // shortly after the account.
             Refusal::NoSuchMailbox(_) => "serverUnavailable",
             other if other.is_transient() || other.is_unfinished() => "serverUnavailable",
             Refusal::Limit(_) => "requestTooLarge",

@@ -15,8 +15,8 @@ pub(crate) fn is_personal_contact(id: AccountId) -> bool {
     matches!(id.0.as_u64_pair(), (PERSONAL_ID_PREFIX, _))
 }
 
-/// The upper half of the ids of personal contacts. No account id has it, because it encodes no
-/// valid UUID version.
+/// The upper 64 bits of the id of every personal contact. They encode no valid UUID version, so a
+/// contact id cannot collide with an account id.
 const PERSONAL_ID_PREFIX: u64 = 0xc047_ac75 << 32;
 
 /// Converts a vCard. `object` is its id in the store. Returns `None` if the vCard cannot be parsed

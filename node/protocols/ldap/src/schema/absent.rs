@@ -74,7 +74,8 @@ pub(crate) fn kinds_matching_absent(name: &str, item: &LdapFilter) -> Option<Kin
             LdapFilter::Equality(_, list) if is_global_list(list) => KindSet::ACCOUNTS,
             _ => KindSet::NONE,
         },
-        // Accounts appear never to expire, which is expressed as 0 or the maximum value.
+        // Users are presented as never expiring, which Active Directory expresses as 0 or the
+        // maximum value.
         "accountexpires" => match item {
             LdapFilter::Present(_) | LdapFilter::GreaterOrEqual(..) => KindSet::USERS,
             LdapFilter::Equality(_, at) if matches!(at.trim(), "0" | "9223372036854775807") => {

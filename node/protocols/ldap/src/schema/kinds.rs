@@ -59,7 +59,8 @@ impl EntryKind {
         }
     }
 
-    /// Returns the object classes. The structural class is the last one that is not Apple's.
+    /// Returns the object classes. The structural class is the last one without the `apple-`
+    /// prefix.
     pub(super) fn classes(self) -> StaticValues {
         match self {
             Self::User | Self::Contact => {

@@ -56,8 +56,8 @@ pub(super) fn uid(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> 
     }
 }
 
-/// Returns the unique account name, so that a device at which a user logs in cannot confuse two
-/// users.
+/// Returns an account name that is unique across domains, so that a device that logs users in
+/// through LDAP cannot confuse two users.
 pub(super) fn account_name(entry: &AccountView<'_>, tree: &DirectoryTree) -> Vec<String> {
     match entry.kind {
         AccountKindView::Contact(_) | AccountKindView::Alias(_) => Vec::new(),

@@ -245,7 +245,8 @@ impl Connection {
                             Ok(_) => since = Instant::now(),
                             Err(next) => return next,
                         }
-                        // A rebind gets the same timeout as the first bind.
+                        // When a new bind resets the connection to anonymous, the timeout for
+                        // completing a bind starts again.
                         if was_bound && self.session.bound().is_none() {
                             unbound_since = Instant::now();
                         }
@@ -399,8 +400,8 @@ impl Connection {
 
     fn complete_bind(&mut self, identity: Identity, last: Option<Vec<u8>>) -> BindStep {
         let directory = &self.context.directory;
-        // If the user already has too many connections, this one continues to count against its IP
-        // address.
+        // The connection is moved from its IP address's connection count to the user's. If the user
+        // already has too many connections, it continues to count against the IP address.
         let per_user = directory.integer(key::SESSIONS_PER_ADDRESS);
         let _ = self.permit.assign_to_user(identity.account.id, per_user);
         let address = directory.address_of(&identity.account);

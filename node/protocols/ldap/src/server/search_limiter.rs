@@ -28,7 +28,8 @@ pub(super) struct SearchPermit {
 }
 
 impl SearchLimiter {
-    /// Allows `global` concurrent searches, but always more than one user can run.
+    /// Creates a limiter for `global` concurrent searches. The limit is raised if necessary, so
+    /// that one user can never hold all permits.
     pub(super) fn new(global: usize) -> Self {
         let global = Arc::new(Semaphore::new(global.max(MAX_SEARCHES_PER_USER + 1)));
         Self { global, per_user: Mutex::default() }

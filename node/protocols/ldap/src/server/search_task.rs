@@ -106,8 +106,8 @@ fn rate_limit_failure(
     (Code::AdminLimitExceeded, error.message)
 }
 
-/// A search permit that charges the cost incurred when it is dropped, even if the search was
-/// abandoned.
+/// A search permit that, when dropped, charges the cost of the search to the user's rate limit,
+/// even if the search was abandoned.
 struct MeteredPermit {
     context: Arc<LdapContext>,
     account: Option<AccountId>,

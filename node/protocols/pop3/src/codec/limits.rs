@@ -13,14 +13,15 @@ pub const MAX_SASL_LINE: usize = MAX_SASL_MESSAGE / 3 * 4 + 256;
 pub const MAX_FAILED_LOGINS: u32 = 5;
 /// The number of consecutive invalid commands after which the connection is closed.
 pub const MAX_BAD_COMMANDS: u32 = 20;
-/// The maximum number of messages in a maildrop. A session lists the oldest ones.
+/// The maximum number of messages in a maildrop. If the INBOX has more, a session lists only the
+/// oldest ones.
 pub const MAX_MESSAGES: usize = 500_000;
 /// The time allowed before login for each command line, TLS handshake and SASL response.
 pub const PRE_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time after connecting within which a client must log in.
 pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
-/// The inactivity timeout after login, unless the setting is lower. It is short because an idle
-/// client keeps the mailbox locked. RFC 1939 §3 requires at least 10 minutes.
+/// The inactivity timeout after login, unless a lower timeout is configured. It is the 10-minute
+/// minimum of RFC 1939 §3, because an idle client keeps the mailbox locked.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The time within which a client must accept [`WRITE_CHUNK`] bytes.
 pub const WRITE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -170,8 +170,8 @@ impl Pop3Connection {
                 () = sleep_until(deadline.min(Instant::now() + SESSION_CHECK_INTERVAL)) => {}
             }
             if let Some((code, text)) = self.cached_termination_error() {
-                // The response is unsolicited. The client reads it as the response to its next
-                // command.
+                // The error is sent although no command is pending. The client reads it as the
+                // response to its next command.
                 self.out.writer.err(Some(code), text);
                 return Ok(false);
             }
@@ -240,8 +240,8 @@ impl Pop3Connection {
 
     async fn start_tls(&mut self) -> Result<(), ClosedError> {
         if self.input.has_pending_input() {
-            // A man in the middle may have injected plaintext commands ahead of the client's
-            // (RFC 2595 §4).
+            // Input that was pipelined after STLS may have been injected by a man in the middle, so
+            // the connection is closed (RFC 2595 §4).
             let address = self.origin.address;
             tracing::warn!(target: "security", %address, "POP3 commands sent before TLS began");
             drop(self.out.writer.take());

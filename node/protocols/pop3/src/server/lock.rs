@@ -103,8 +103,8 @@ impl MaildropLocks {
             Err(ChangeError::Refused(ChangeRefusedError::Exists))
                 if state.is_held_by_this_node() =>
             {
-                // The entry was left by an earlier run of this node, or by a session whose release
-                // failed.
+                // The lock entry is stale and is overwritten. It was left by an earlier run of this
+                // node, or by a session whose release failed.
                 if let Err(error) = state.put(false).await {
                     state.warn_local_only(&error);
                 }
@@ -140,8 +140,8 @@ impl LockState {
         self.locks.directory.ephemeral(LOCK_SPACE, self.mailbox.0.as_bytes())
     }
 
-    /// Returns whether this node wrote the entry in the directory. If so, no other session on this
-    /// node holds the mailbox.
+    /// Returns whether this node wrote the current lock entry in the directory. The caller already
+    /// holds the node-local lock, so such an entry cannot belong to another live session.
     fn is_held_by_this_node(&self) -> bool {
         let ours = format!("{} ", self.locks.host).into_bytes();
         self.current_value().is_some_and(|value| value.starts_with(&ours))

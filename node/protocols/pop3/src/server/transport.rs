@@ -93,7 +93,8 @@ impl ResponseStream for Transport {
                 .message_deadline
                 .map_or(write_deadline, |message_deadline| message_deadline.min(write_deadline));
             if !matches!(timeout_at(write_deadline, write).await, Ok(Ok(()))) {
-                // After a partial write, the client could not parse any further output.
+                // The stream is dropped, because the client could not parse any further output
+                // after a partial write.
                 self.io = None;
                 return Err(ClosedError);
             }

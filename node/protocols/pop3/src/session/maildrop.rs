@@ -142,8 +142,9 @@ impl Maildrop {
             let request = |folder| Request::Remove { mailbox, folder, uids: uids.clone() };
             self.call_store(backend, request).await?
         } else {
-            // Older nodes need two requests. A crash between them leaves the messages flagged as
-            // \Deleted, which POP3 does not list.
+            // Nodes that run an older release need two requests: one to flag the messages as
+            // \Deleted and one to expunge them. A crash between the two leaves the messages
+            // flagged, and POP3 does not list such messages.
             let mark = |folder| Request::SetFlags {
                 mailbox,
                 folder,

@@ -7,8 +7,9 @@ use posthouse_smtp_proto::{Auth, Reply, decode_sasl};
 use super::{AuthStep, MAX_AUTH_FAILURES, Session, SessionAction, SessionState};
 
 impl Session {
-    /// Returns whether a mechanism is available. A -PLUS variant may be used even if only its base
-    /// mechanism is advertised; see `posthouse_auth`.
+    /// Returns whether a SASL mechanism is available. A channel-binding (-PLUS) variant may be used
+    /// even if only its base mechanism is advertised; see
+    /// `docs/decisions/0021-scram-plus-unseen.md`.
     fn supports_mechanism(&self, mechanism: &str) -> bool {
         let is_advertised = |name: &str| self.settings.mechanisms.contains(&name);
         is_advertised(mechanism) || mechanism.strip_suffix("-PLUS").is_some_and(is_advertised)

@@ -253,7 +253,8 @@ impl Session {
                 (transaction, ChunkReader::new(limit))
             }
             SessionState::Mail(transaction) => {
-                // The client sends the chunk's octets regardless (RFC 3030 §2).
+                // The client sends the chunk's octets even if BDAT is rejected, so they must be
+                // read and discarded (RFC 3030 §2).
                 drop(transaction);
                 return self.skip(chunk, Reply::NoRecipients);
             }

@@ -112,7 +112,8 @@ impl Session {
         match Command::parse(line) {
             Ok(command) => self.on_command(command),
             Err(Rejection { reply, detail }) => {
-                // After a malformed BDAT, the start of the next command is unknown.
+                // After a malformed BDAT, the start of the next command is unknown, so the
+                // connection is closed.
                 let verb = line.trim_ascii_start().get(..4);
                 if verb.is_some_and(|verb| verb.eq_ignore_ascii_case(b"BDAT")) {
                     self.close(reply);

@@ -24,8 +24,8 @@ const CHUNK_SIZE: usize = 1 << 20;
 pub(super) const MAX_ENCRYPTED_CHUNK: usize = CHUNK_SIZE + 16;
 /// The bit in the length prefix that marks the final chunk.
 const LAST_CHUNK_FLAG: u32 = 1 << 31;
-/// The Argon2id cost: three passes over 64 MiB. An attacker who has the file can guess offline
-/// without a time limit.
+/// The Argon2id cost: three passes over 64 MiB. The cost is high because an attacker who has the
+/// file can guess passphrases offline without a time limit.
 const MEMORY_KIB: u32 = 64 * 1024;
 const PASSES: u32 = 3;
 

@@ -14,7 +14,8 @@ use super::{
 };
 use crate::{BackupError, Repository};
 
-/// The nominal source store of restored mailboxes. No real store has this id.
+/// A mailbox is restored as if it were moved from another store. This id, which no real store has,
+/// stands for that source store.
 const NO_SOURCE_STORE: GroupId = GroupId(0);
 
 /// Reads a backup sequentially. Call [`FullRestore::open`], [`FullRestore::read_directory`] and
@@ -184,7 +185,7 @@ async fn apply_step(store: Option<&Store>, step: MoveStep) -> Result<(), BackupE
 
 impl MailboxImport {
     fn new(mailbox: MailboxId, state: MailboxState) -> Self {
-        // The id only has to be unique per mailbox.
+        // The move id is derived from the mailbox id, because it only has to be unique per mailbox.
         let id = MoveId(!mailbox.0.as_u128());
         Self { mailbox, id, state, step: 0 }
     }

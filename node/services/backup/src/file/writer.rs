@@ -180,8 +180,8 @@ impl BackupWriter {
             if !properties.is_empty() {
                 self.write_record(&BackupRecord::Properties { folder, properties }).await?;
             }
-            // An object whose item was deleted in the meantime is dropped when the restored mailbox
-            // is activated.
+            // All object rows are written, even those whose item was deleted during the backup.
+            // Such rows are dropped when the restored mailbox is activated.
             for batch in rows.chunks(MoveStep::CHUNK_SIZE) {
                 self.write_record(&BackupRecord::Objects { folder, objects: batch.to_vec() })
                     .await?;

@@ -23,8 +23,8 @@ pub(crate) type TargetOpener =
 pub(super) type CachedRepository = (StorageLocation, Vec<u8>, Repository);
 
 impl BackupPlans {
-    /// Returns the encrypted secret for the target at `location`. If no new `secret` is given, that of
-    /// `same` is kept, which is the previous version of the plan if it has this location.
+    /// Returns the encrypted secret for the target at `location`. `same` is the previous version of
+    /// the plan, if it had the same location. Its secret is kept unless a new `secret` is given.
     pub(super) fn seal_secret(
         &self,
         secret: Option<&str>,
@@ -34,7 +34,8 @@ impl BackupPlans {
         Ok(match (secret, same) {
             (Some(secret), _) => self.auth.seal(SECRET_CONTEXT, secret.as_bytes()),
             (None, Some(same)) => same.secret.clone(),
-            // The secret for one server is never sent to another.
+            // A new location requires a new secret, so that the secret for one server is never sent
+            // to another.
             (None, None) if location.needs_secret() => {
                 return Err(BackupError::Invalid(
                     "secret",
@@ -112,7 +113,8 @@ impl BackupPlans {
         };
         match repository.check_owner(self.cluster_id()).await {
             Ok(()) => drop(repository.ensure_key_files(&wrapped).await?),
-            // Another cluster's repository can still be read.
+            // A repository that another cluster owns is accepted, because it can still be read. No
+            // key files are written to it.
             Err(BackupError::OwnedByOtherCluster) => {}
             Err(error) => return Err(error),
         }

@@ -1,5 +1,5 @@
-//! The results and due jobs of backup plans. They are stored as ephemerals beside the plan
-//! documents, so that runs do not create audit log entries.
+//! The results and due jobs of backup plans. They are stored as ephemeral (expiring) directory
+//! entries rather than in the plan documents, so that runs do not create audit log entries.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::{
     BackupJob, BackupProgress, BackupReport, PlanView, RestorePointInfo, RestoreTestReport, Result,
 };
 
-/// The ephemeral space in the directory. Each key is a plan id followed by one of the bytes below.
+/// The namespace of the ephemeral entries in the directory. Each key is a plan id followed by one
+/// of the suffix bytes below.
 const SPACE: &str = "backup plan";
 const STATE_KEY: u8 = b's';
 const PROGRESS_KEY: u8 = b'p';
@@ -23,8 +24,8 @@ const REQUEST_KEYS: [u8; 2] = [b'b', b'r'];
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 const STATE_TTL: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
-/// Progress expires unless it is refreshed within this time, because its node has presumably
-/// crashed.
+/// The lifetime of a job's progress entry. If the entry is not refreshed within this time, the node
+/// that runs the job has presumably crashed.
 const PROGRESS_TTL: Duration = Duration::from_secs(30);
 /// The delay before a failed run is retried.
 const RETRY_DELAY_MS: u64 = HOUR / 4;
@@ -44,7 +45,7 @@ pub(crate) struct PlanState {
     pub(crate) restore_test: Option<RestoreTestReport>,
     pub(crate) foreign: bool,
     pub(crate) thinned: Timestamp,
-    /// The last completed request for each [`BackupJob`].
+    /// The id of the last completed request for each [`BackupJob`].
     pub(crate) answered: [u64; 2],
 }
 
@@ -58,7 +59,7 @@ impl PlanState {
         self.last_point.filter(|last| last.1 == plan.placed).map(|last| last.0)
     }
 
-    /// Returns the last run unless it produced a complete restore point.
+    /// Returns the report of the last run if that run did not produce a complete restore point.
     pub(super) fn failure(&self) -> Option<&BackupReport> {
         self.last.as_ref().filter(|last| !last.point.as_ref().is_some_and(|point| point.complete))
     }
@@ -140,7 +141,8 @@ impl BackupPlans {
     pub(super) fn next_scheduled(&self, plan: &BackupPlan, state: &PlanState) -> Option<Timestamp> {
         let now = self.env.clock.now();
         let last = state.last_good.as_ref().map_or(plan.since, |good| good.at.max(plan.since));
-        // A clock that was once far ahead must not stop all future backups.
+        // A time more than a day in the future is ignored. It stems from a clock that was far
+        // ahead, and would otherwise postpone all backups until then.
         let is_ahead = |at: Timestamp| at.0 > now.0 + DAY;
         let last = match state.last_good.as_ref().map(|good| good.at).filter(|at| !is_ahead(*at)) {
             sane if is_ahead(last) => sane.unwrap_or(Timestamp(now.0.saturating_sub(7 * DAY))),
@@ -155,8 +157,8 @@ impl BackupPlans {
         else {
             return Some(planned);
         };
-        // Each retry that runs to completion creates a restore point, so those retries are less
-        // frequent.
+        // A run that finishes with errors still creates a restore point, so it is retried after a
+        // longer delay. The same delay applies while another cluster owns the repository.
         let retry_delay =
             if failure.point.is_some() || state.foreign { 4 * HOUR } else { RETRY_DELAY_MS };
         Some(Timestamp(failure.ended.0 + retry_delay))

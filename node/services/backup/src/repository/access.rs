@@ -166,8 +166,8 @@ impl Repository {
         if !force && last.is_some_and(|last| last.cluster != cluster) {
             return Err(BackupError::OwnedByOtherCluster);
         }
-        // A takeover skips one number, so that a run that has just listed the tokens cannot outrank
-        // it.
+        // A takeover skips one number, so that its token is higher than the one that a concurrent
+        // run of the previous owner may be about to create.
         let number = last.map_or(0, |last| last.number) + if force { 2 } else { 1 };
         let token = FencingToken { number, cluster, nonce: rand::random() };
         self.inner.target.put(&token.path(), Bytes::new()).await?;

@@ -93,7 +93,8 @@ async fn derive_wrapping_key(passphrase: &str, salt: &[u8]) -> Result<FileKey> {
 impl WrappedKey {
     /// Parses a wrapped key. Returns `None` if it is damaged.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Option<Self>> {
-        // Later formats also end with this checksum.
+        // Later formats also end with this checksum, so a newer format can be told apart from
+        // damage.
         let Some((front, sum)) = bytes.split_last_chunk::<32>() else { return Ok(None) };
         match blake3::hash(front) == *sum && front.starts_with(MAGIC_PREFIX) {
             true if !front.starts_with(MAGIC) => Err(BackupError::NewerFormat),

@@ -117,8 +117,8 @@ pub struct SavedMailbox {
     pub(crate) state: MailboxState,
     /// The address of the [`MailboxManifest`].
     pub(crate) manifest: BlobAddress,
-    /// A hash of the mailbox and folder state reported by the store, or `None` if any item was
-    /// skipped.
+    /// A hash of the mailbox and folder state reported by the store, with which the next backup
+    /// recognises an unchanged mailbox. It is `None` if any item was skipped.
     pub(crate) fingerprint: Option<[u8; 32]>,
     /// All packs that the mailbox depends on, in ascending order.
     pub(crate) packs: Vec<PackId>,
@@ -153,8 +153,8 @@ pub struct SavedFolder {
     pub segments: Vec<FolderSegment>,
 }
 
-/// The items of a folder within one UID span. Restore points share a segment as long as none of its
-/// items changes.
+/// The items of a folder within one span of [`FolderSegment::UIDS_PER_SPAN`] consecutive UIDs.
+/// Restore points share a segment as long as none of its items changes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FolderSegment {
     /// The number of the span; see [`FolderSegment::span_of`].

@@ -199,7 +199,8 @@ impl Repository {
         mut wanted: HashSet<BodyHash>,
     ) -> Result<Vec<(BlobAddress, Bytes)>> {
         let (mut found, mut tried) = (Vec::new(), HashSet::new());
-        // The pack may have gained a file since its folder was listed.
+        // If blobs are still missing, the folder is listed again, because the pack may have gained
+        // a file since the cached listing was made.
         for refresh in [false, true] {
             for file in self.files_of(pack, refresh).await? {
                 if !tried.insert(file) {

@@ -54,7 +54,8 @@ impl Repository {
             match self.read_point(&path(id, copy)).await {
                 Ok(plain) => return Ok(self.cache_point(manifest::decode(&plain)?)),
                 Err(BackupError::NotFound(_)) => {}
-                // A transient target error must never be reported as a permanent loss.
+                // A target error for one copy takes precedence over other errors, so that a
+                // transient failure is never reported as a permanent loss.
                 Err(_) if matches!(failure, BackupError::Target(_)) => {}
                 Err(error) => failure = error,
             }
@@ -91,7 +92,8 @@ impl Repository {
         let mut sizes: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for entry in self.list(FOLDER).await? {
             let Some((id, copy)) = entry.name.split_once('-') else { continue };
-            // No clock reaches this value, and a stray file must not exhaust the id space.
+            // Ids are derived from the clock and never reach 2^48. A file with a higher id is
+            // ignored, so that a stray file cannot exhaust the id space.
             if let Some(id) = id.parse().ok().filter(|id| *id < 1 << 48 && COPIES.contains(&copy)) {
                 sizes.entry(id).or_default().push(entry.size);
             }

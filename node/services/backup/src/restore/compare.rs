@@ -65,9 +65,10 @@ pub(super) struct FolderDiff {
 impl FolderDiff {
     /// Matches saved items with live items. Both lists must be in ascending UID order.
     ///
-    /// Items that changed after `watermark` are neither modified nor removed, and nothing is
-    /// removed unless `saved` is the whole folder. Duplicate messages are restored as duplicates.
-    /// The earlier duplicate is matched first, so a resumed job finds the same items missing.
+    /// `watermark` is the mailbox's highest modseq before the preview. Items that changed after it
+    /// are neither modified nor removed, and nothing is removed unless `saved` is the whole folder.
+    /// Duplicate messages are restored as duplicates. The earlier duplicate is matched first, so a
+    /// resumed job finds the same items missing.
     pub(super) fn new(
         saved: Vec<SavedItem>,
         live: Vec<LiveItem>,

@@ -23,8 +23,8 @@ use crate::{Repository, RestorePoint, SavedItem, SavedMailbox};
 const BATCH_LIMITS: (usize, u64) = (200, 4 << 20);
 /// The size of the UID range from which items are removed in one step.
 const REMOVAL_UID_SPAN: u32 = 1024;
-/// The maximum sizes in bytes of a report's lines and of its problems. The report must fit into an
-/// ephemeral.
+/// The maximum sizes in bytes of a report's lines and of its problems. The report must fit into one
+/// ephemeral directory entry.
 const REPORT_SIZE_LIMITS: (usize, usize) = (40_000, 20_000);
 /// The minimum interval between progress updates for steps that change nothing.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
@@ -125,8 +125,8 @@ impl<'a> JobExecution<'a> {
         self.progress.step.is_some_and(|last| step < last)
     }
 
-    /// Counts a step unless it has already been counted, and saves the progress before the step
-    /// runs. Returns the step's counts.
+    /// Adds a step's counts to the report unless they have already been added, and saves the
+    /// progress before the step runs. Returns the step's counts.
     async fn begin_step(
         &mut self,
         step: RestoreStep,
@@ -194,8 +194,8 @@ impl<'a> JobExecution<'a> {
         Ok(self.report())
     }
 
-    /// Returns the watermarks of all mailboxes. They are taken before the first mailbox is
-    /// previewed, and reused for the restore.
+    /// Returns the watermark of each mailbox, which is its highest modseq before the first mailbox
+    /// was previewed. The restore reuses these values and leaves later changes alone.
     async fn watermarks(
         &self,
         mailboxes: &[&SavedMailbox],
@@ -278,8 +278,9 @@ impl<'a> JobExecution<'a> {
         mut pairs: Vec<FolderPair>,
     ) -> Result<(), RestoreError> {
         let (number, saved) = (context.number, context.target.saved);
-        // An item that failed to restore may have been moved to another folder, where it would look
-        // like an item added after the backup.
+        // Nothing is removed if the backup or the restore of this mailbox is incomplete. A user may
+        // have moved an item that was not restored to another folder, where it would look like an
+        // item added after the backup and would be removed.
         let skips_removal = saved.fingerprint.is_none() || self.progress.spared == Some(number);
         if skips_removal {
             let owner = browse::mailbox_label(saved);
@@ -370,8 +371,8 @@ impl<'a> JobExecution<'a> {
         if !self.is_past(first) {
             let counts =
                 RestoreCounts { folders: u64::from(id.is_none()), ..RestoreCounts::default() };
-            // This is repeated even if the folder exists by now, because a node may have crashed
-            // before subscribing it.
+            // A resumed job repeats the folder creation even if the folder exists by now, because
+            // the previous node may have crashed before subscribing to the folder.
             if self.begin_step(first, counts).await?.folders > 0 && !self.is_preview {
                 let made = write::create_folder(context, pair, self.job.order.way).await;
                 self.adjust_counts(made.map(|made| id = Some(made)), RestoreCounts::default())?;
@@ -439,8 +440,9 @@ impl<'a> JobExecution<'a> {
             .compare(context.repository, &context.live, pair, context.watermark)
             .await?;
         let extra: Vec<&LiveItem> = diff.extra().collect();
-        // Renaming a folder does not change the modseqs of its items, so the watermark does not
-        // protect them.
+        // Nothing is removed if the folder has more extra items than the preview showed. This
+        // happens after a folder is renamed, because a rename does not change the modseqs of the
+        // items, so the watermark does not protect them.
         let line = (context.target.saved.id.0, pair.path.as_str());
         if self.preview.as_ref().is_some_and(|preview| !preview.allows_removal(line, extra.len())) {
             let reason = "it has more for the bin than the preview showed, so nothing goes there. Ask for a new preview";

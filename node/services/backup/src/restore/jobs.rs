@@ -1,6 +1,6 @@
-//! Stores restore jobs in the directory. Each job consists of several ephemerals, so that
-//! concurrent writers cannot overwrite each other. The job's state is derived from which of them
-//! exist.
+//! Stores restore jobs in the directory. Each job consists of several ephemeral (expiring) entries,
+//! so that concurrent writers cannot overwrite each other. The job's state is derived from which of
+//! these entries exist.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, ChangeError, ChangeRefusedError, Directory};
@@ -41,7 +41,8 @@ impl RestoreJob {
     }
 }
 
-/// A step of a restore, ordered by execution: mailbox, removal phase, folder and batch.
+/// Identifies a step of a restore by its mailbox, whether it belongs to the removal phase, its
+/// folder and its batch. Steps compare in execution order.
 pub(super) type RestoreStep = (u32, bool, u64, u32);
 
 /// The progress of a job. A step is recorded before it is executed, and a node that resumes the job

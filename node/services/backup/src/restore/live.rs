@@ -37,7 +37,8 @@ pub(super) fn object_path(kind: FolderKind, slug: &str) -> String {
     format!("/{}/{slug}", if kind == FolderKind::Contacts { "card" } else { "cal" })
 }
 
-/// Classifies a store's refusal by whether it is transient or fails the folder or the mailbox.
+/// Converts a store's refusal to a transient error, an error for the current folder or an error for
+/// the whole mailbox.
 fn refusal_to_error(refusal: Refusal) -> RestoreError {
     match refusal {
         Refusal::NoSuchMailbox(_) => RestoreError::Mailbox("there is no such mailbox now".into()),

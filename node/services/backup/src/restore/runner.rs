@@ -15,7 +15,8 @@ use super::{
 };
 use crate::BackupError;
 
-/// Several jobs run concurrently, so that restoring one message need not wait for a whole domain.
+/// The maximum number of jobs that run concurrently. It is above one so that the restore of one
+/// message need not wait for that of a whole domain.
 const MAX_CONCURRENT_JOBS: usize = 4;
 /// The interval between leadership checks, and the initial retry delay.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -87,7 +88,8 @@ impl RestoreWorker {
         let report = match opened.await {
             Ok((repository, point)) => {
                 let report = work.run(&repository, &point).await?;
-                // The next backup repairs the damage. A read-only target must not fail the restore.
+                // Any damage that was found is marked in the repository for the next backup to
+                // repair. Errors are ignored, because a read-only target must not fail the restore.
                 let _ = repository.report_damage().await;
                 report
             }

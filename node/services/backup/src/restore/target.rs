@@ -135,12 +135,13 @@ impl<'a> RestoreTarget<'a> {
         }
         if folder.kind != FolderKind::Mail {
             let hash = blake3::hash(format!("{label}\0{}\0{path}", self.saved.id.0).as_bytes());
-            // The slug sorts last because an invitation reply is applied to the first calendar that
-            // contains the event.
+            // The `zz-` prefix makes the restored calendar sort last, because an invitation reply
+            // is applied to the first calendar that contains the event.
             let slug = format!("zz-restored-{:.12}", hash.to_hex().as_str());
             return (object_path(folder.kind, &slug), format!("{} ({label})", folder.name));
         }
-        // Users see only the folders below the public folder root.
+        // Public folders are restored below the public folder root, because users see only the
+        // folders below it.
         let path = match self.is_public {
             true => {
                 let below = path.strip_prefix(&format!("{PUBLIC_FOLDERS}/")).unwrap_or(path);

@@ -26,16 +26,17 @@ pub struct RestoreRequest {
     /// Restore only the items with these numbers from that folder.
     #[serde(default)]
     pub items: Vec<u32>,
-    /// How existing items are treated.
+    /// The restore mode, which determines how existing items are treated.
     #[serde(default)]
     pub way: RestoreMode,
     /// Restore into the mailbox of this account instead of the original mailbox.
     pub to: Option<Uuid>,
-    /// The folder name for `beside`, instead of `Restored <date>`.
+    /// The name of the new folder that the `beside` mode restores into. The default is `Restored
+    /// <date>`.
     pub under: Option<String>,
 }
 
-/// How existing items are treated.
+/// The restore mode, which determines how existing items are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = RestoreWay)]

@@ -263,7 +263,7 @@ impl PartParser<'_> {
                 PartContent::Text(self.body_value(&id)?)
             }
             // A part that the client copied from another email still carries its `partId` from that
-            // email.
+            // email, so a `partId` without a body value is ignored and the blob is used.
             (number, Some(id), None)
                 if !has_parts
                     && number.as_ref().is_none_or(|number| self.values[number].is_null()) =>

@@ -158,7 +158,7 @@ fn grouped_address_list(list: &[MailAddress]) -> Value {
 
 pub(crate) fn message_ids(value: &str) -> Value {
     let mut ids = angle_bracket_values(value);
-    // Some clients omit the angle brackets.
+    // Some clients omit the angle brackets, so a single bare message id is accepted too.
     if ids.is_empty() && value.contains('@') && !value.contains([' ', '<', '>']) {
         ids.push(value.to_owned());
     }

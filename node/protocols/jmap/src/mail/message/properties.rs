@@ -277,7 +277,7 @@ impl<'a> EmailPropertyBuilder<'a> {
         let numbers: BTreeSet<_> =
             self.lists.attachments.iter().chain(inline_media).map(|leaf| leaf.number).collect();
         // Invitations often contain the event twice: as an alternative body part and as an attached
-        // file.
+        // file. In that case only the attached file is listed.
         let is_ics = |leaf: &LeafPart<'_>| leaf.part.file_name().is_some() && is_calendar(leaf);
         let has_ics = self.lists.all.iter().any(is_ics);
         let is_file = |leaf: &LeafPart<'_>| {

@@ -38,7 +38,8 @@ pub(super) struct MessageImages<'a> {
     message: &'a ParsedMessage,
     location: &'a MessageLocation,
     parts: HashMap<String, LeafPart<'a>>,
-    /// The hash of the message, if remote images are displayed.
+    /// The hash of the message, which is the key for [`image_token`]. It is `None` unless remote
+    /// images are displayed.
     key: Option<[u8; 32]>,
     pub(super) references: ImageReferences,
 }
@@ -116,8 +117,8 @@ pub(super) fn message_key(message: &ParsedMessage) -> [u8; 32] {
     blake3::hash(&message.bytes).into()
 }
 
-/// Returns the token that identifies a remote image in a proxy URL. It depends on the entire
-/// message, so a message cannot contain the tokens of its own images.
+/// Returns the token that identifies a remote image in a proxy URL. The token depends on the hash
+/// of the entire message, so a sender cannot embed valid proxy URLs in the message itself.
 pub(super) fn image_token(key: &[u8; 32], url: &Url) -> String {
     blake3::keyed_hash(key, url.as_str().as_bytes()).to_hex()[..32].to_owned()
 }

@@ -62,7 +62,8 @@ pub(super) async fn fetch_bodies<'a>(
         if one.needs_bytes() {
             one.bytes = match bodies.get(&one.saved.address()) {
                 Some(bytes) => Some(bytes.clone()),
-                // The item may merely have been moved to another folder.
+                // The body is unavailable in the backup, but the live mailbox may still have it,
+                // for example if the item was merely moved to another folder.
                 None => context.live.body(one.saved.item.body).await?,
             };
         }
@@ -81,7 +82,8 @@ pub(super) async fn create_folder(
     let saved = pair.saved.as_ref().map(|one| &one.saved);
     if pair.kind == FolderKind::Mail {
         let mut names = vec![(pair.path.as_str(), pair.purpose)];
-        // Clients show only subscribed folders, and only if their ancestors are subscribed too.
+        // In `Beside` mode, the ancestors are created and subscribed too, because clients show a
+        // folder only if it and its ancestors are subscribed.
         if mode == RestoreMode::Beside {
             let ancestors = pair.path.rmatch_indices('/').filter_map(|(at, _)| pair.path.get(..at));
             names.extend(ancestors.map(|name| (name, FolderUse::None)));
@@ -161,8 +163,8 @@ impl FolderWriter<'_> {
             }
         }
         if !messages.is_empty() {
-            // The id deduplicates the request: one sent by a crashing node may arrive after the
-            // next node has compared the folder.
+            // The request id lets the store discard a duplicate. A request from a crashing node may
+            // arrive after the node that resumes the job has found the same items missing.
             let id = live::request_id(job, self.context.target.saved.id, number, batch);
             let at = worker.restores.directory.environment().clock.now();
             let request = Request::Append { mailbox, folder: self.pair.path.clone(), messages };
@@ -195,7 +197,8 @@ impl FolderWriter<'_> {
         let (live, folder) = (&self.context.live, self.folder);
         let name = match current.and_then(|current| current.object.as_ref()) {
             Some((name, _)) => name.clone(),
-            // Another object has taken the saved name since the backup.
+            // Another object has taken the saved resource name since the backup, so a new name is
+            // derived from the UID.
             None if self.names.contains(row.name.as_str()) => {
                 let extension = if self.pair.kind == FolderKind::Contacts { "vcf" } else { "ics" };
                 format!(
