@@ -168,7 +168,8 @@ async fn join_with_retry(
     let mut is_waiting = false;
     loop {
         let error = match join(layout, config, options.clone()).await {
-            // Once the node is waiting for approval, members may be temporarily unreachable.
+            // Once the node is waiting for approval, transient errors are retried as well, because
+            // members may become unreachable during the wait.
             Err(error) if is_awaiting_approval(&error) || is_waiting && is_transient(&error) => {
                 error
             }
@@ -267,7 +268,8 @@ pub(crate) fn advertised_addresses(config: &NodeConfig, bound: Option<SocketAddr
     let configured =
         config.addresses().into_iter().find(|(port, _)| *port == Port::Nodes).map(|(_, at)| at);
     let Some(configured) = configured else { return Vec::new() };
-    // The fallback address that is used while a fixed port is busy is of no use to other nodes.
+    // The bound address is used only for a dynamic port. While a fixed port is busy, `bound` is a
+    // temporary fallback that other nodes must not be given.
     let at = bound.filter(|_| configured.port() == 0).unwrap_or(configured);
     if !at.ip().is_unspecified() {
         // A dynamic port is not known yet. The node reports it when it runs.

@@ -29,8 +29,8 @@ const SILENCED_TARGETS: &str = "ldap3_proto=off,ldap3=off";
 /// Builds the log filter from the given directives, with [`SILENCED_TARGETS`] always disabled.
 fn filter(wanted: &str) -> anyhow::Result<EnvFilter> {
     let names_silenced = |part: &&str| part.trim_start().starts_with("ldap3");
-    // A directive for a module of a silenced library would be more specific and would take
-    // precedence.
+    // Directives that name a silenced library are dropped, because one for a single module would be
+    // more specific than `SILENCED_TARGETS` and would override it.
     let kept: Vec<_> = wanted.split(',').filter(|part| !names_silenced(part)).collect();
     EnvFilter::try_new(kept.join(",") + "," + SILENCED_TARGETS)
         .map_err(|e| anyhow::anyhow!("--log-filter cannot be used: {e}"))

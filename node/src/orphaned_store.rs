@@ -24,13 +24,14 @@ pub(crate) async fn preserve_orphaned_store(
 /// group is dropped from the log.
 async fn checkpoint_store(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
     let id = GroupId(store);
-    // After a restart, the store has not been opened yet.
+    // After a restart, the store is not open yet and must be opened for the checkpoint.
     if node.group(id).is_none() && node.stored_groups().contains(&id) {
         let info = StoreInfo { id: StoreId(store), ..StoreInfo::default() };
         if let Err(error) = open_store(node, layout, &info, &[]).await {
             use OpenError::{Damaged, Machine, StateBehindLog};
             match error.downcast_ref() {
-                // These errors are permanent, so a retry would not help.
+                // These errors are permanent, so the files are kept without the last changes
+                // instead of retrying.
                 Some(
                     Damaged(_)
                     | StateBehindLog(_)

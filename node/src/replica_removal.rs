@@ -122,7 +122,8 @@ fn quarantine_files(folder: &Path, marker: &str, subdirectory: &str) -> io::Resu
         let destination = quarantine.join(entry.file_name());
         if entry.file_type()?.is_file() && entry.file_name() != marker {
             match destination.exists() && subdirectory == PRE_RESET_DIR {
-                // The earlier copy is kept because it was complete.
+                // The copy from an earlier reset is kept and the newer file is deleted, because the
+                // earlier copy was complete.
                 true => fs::remove_file(entry.path())?,
                 false => fs::rename(entry.path(), destination)?,
             }
@@ -166,7 +167,8 @@ fn sync_files(folder: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         if entry.file_type()?.is_file() {
-            // A database may delete one of its files when it is closed.
+            // A missing file is ignored, because a database may delete one of its files when it is
+            // closed.
             ignore_not_found(fs::File::open(entry.path()).and_then(|file| file.sync_all()))?;
         }
     }

@@ -45,8 +45,8 @@ pub(crate) struct DataDirRestorer {
 }
 
 impl DataDirRestorer {
-    /// Creates a restorer for this data directory. An incomplete set-up may already have opened
-    /// `lazy`.
+    /// Creates a restorer for this data directory. `lazy` holds the node if an incomplete set-up
+    /// has already opened it, so that the restorer can close it first.
     pub(crate) fn new(layout: &DataDirectory, config: &NodeConfig, lazy: &Arc<LazyNode>) -> Self {
         Self { layout: layout.clone(), config: config.clone(), lazy: lazy.clone() }
     }
@@ -121,7 +121,8 @@ pub(crate) fn clean_up_interrupted(layout: &DataDirectory) -> Result<()> {
         return Ok(());
     }
     tracing::warn!(target: "warning", "a backup was not restored to its end: this node is blank again");
-    // The restore may already have written the host name.
+    // The interrupted restore may already have written `node.toml`, so the node id, host name and
+    // site are reset to their defaults.
     let NodeConfig { id, host, site, .. } = NodeConfig::default();
     NodeConfig { id, host, site, ..NodeConfig::load(&layout.data)? }.save(&layout.data)?;
     let cleaned = wipe_data_dir(layout).and_then(|()| fs::remove_file(marker));
@@ -194,8 +195,8 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
         Some(store) => backup.restore_mailboxes(Some(&store), on_progress).await,
         None => bail!("store {} was not opened", store.0),
     };
-    // The directory's initial state is not in the Raft log, so a checkpoint must purge the log
-    // before another node can request it.
+    // The restored directory is not in the Raft log. A checkpoint purges the log, so that a node
+    // that joins later receives a snapshot instead of replaying an incomplete log.
     let durable = open.parts.directory.group().checkpoint().await;
     let stopped = open.node.shutdown().await;
     open.links.stop().await;

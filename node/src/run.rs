@@ -66,8 +66,8 @@ pub(crate) struct RunArguments {
     /// `answers`, if it exists.
     #[arg(long)]
     pub(crate) answers: Option<PathBuf>,
-    /// Highest cluster feature level to support, in addition to the limit in `node.toml`. Used
-    /// while a release is on trial.
+    /// Highest cluster feature level to support. If `node.toml` also sets a limit, the lower one
+    /// applies. The appliance sets this option while an update is on trial.
     #[arg(long, env = "POSTHOUSE_MAX_LEVEL", hide = true)]
     pub(crate) max_level: Option<u32>,
     /// Log format.
@@ -107,7 +107,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     if certificate.sync().await {
         let names = certificate.names();
         if let Err(error) = certificates::reload(&layout.tls(), &config.host, &names, &tls) {
-            // The current certificate is sufficient to start with.
+            // The error is only logged, because the node can start with its current certificate.
             tracing::error!(target: "error", "{error:#}");
         }
     }
@@ -158,7 +158,7 @@ async fn open_or_set_up(
     }
     match opened {
         Some(open) => Ok(Some(open)),
-        // The node has joined a cluster and is not open yet.
+        // Set-up has joined a cluster without opening the node, so the node is opened here.
         None => open(layout, config).await.map(Some),
     }
 }

@@ -234,7 +234,8 @@ fn certificate_problem(pair: &KeyPair, config: &AcmeConfig, now: Timestamp) -> O
 /// Returns whether an order may be attempted now. A configuration change cancels the retry delay.
 fn is_attempt_due(state: &AcmeState, config: &AcmeConfig, now: Timestamp) -> bool {
     let longest = BACKOFF.max_delay();
-    // A retry time this far in the future can only result from a wrong clock.
+    // A retry time beyond seven times the longest backoff can only result from a wrong clock, and
+    // is ignored.
     let is_plausible = state.next <= now.after(longest * 7).0;
     let terms_accepted = !(state.asks_consent && state.directory == config.directory);
     terms_accepted

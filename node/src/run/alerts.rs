@@ -17,7 +17,8 @@ const ALERT_SPACE: &str = "notice";
 const SENT_VALUE: &[u8] = b"told";
 /// How long one node may take to send an alert before another node takes over.
 const SEND_LEASE: Duration = Duration::from_secs(15 * 60);
-/// How long a sent alert is remembered. This exceeds the time from the first alert to the last.
+/// How long a sent alert is remembered, so that it is not sent again. This is longer than the
+/// period from the first alert about a problem to the last.
 const SENT_TTL: Duration = Duration::from_secs(60 * 24 * 3600);
 
 /// Runs until the future is dropped.

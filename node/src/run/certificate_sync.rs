@@ -106,7 +106,8 @@ impl CertificateSync {
             Ok(KeyPair { certificate: text(CA)?, key: text(CA_KEY)?.into(), ..KeyPair::default() })
         };
         let Ok(own) = tokio::task::spawn_blocking(read).await? else {
-            // A node that has had a custom certificate from the start never created a CA.
+            // There is no CA to publish. A node that has had a custom certificate from the start
+            // never created one.
             return Ok(());
         };
         let actor = Actor::System("authority of the first node".into());
@@ -136,8 +137,8 @@ fn write_files(folder: &Path, ca: Option<&KeyPair>, shared: Option<&KeyPair>) ->
         write(folder, (CA, CA_KEY), ca)?;
         changed = true;
     }
-    // The second certificate is written first, because the primary one signals that the set is
-    // complete.
+    // The optional second certificate is written before the primary one, because the primary
+    // certificate signals that all files are in place.
     let second = shared.and_then(|shared| shared.second.as_deref());
     changed |= sync_pair(folder, SHARED_SECOND, second)?;
     changed |= sync_pair(folder, SHARED, shared)?;

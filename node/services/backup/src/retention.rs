@@ -9,8 +9,10 @@ use utoipa::ToSchema;
 
 use crate::schedule::local_time;
 
-/// Which restore points are kept. Only days, weeks and months that have a restore point are
-/// counted, so none expires while no backups are made.
+/// The retention policy for restore points.
+///
+/// Only days, weeks and months that have a restore point are counted, so no restore point expires
+/// while backups are not running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupRetention)]
 pub struct BackupRetention {
@@ -35,9 +37,12 @@ impl BackupRetention {
             .then_some("at most 366 days, 260 weeks and 240 months are kept")
     }
 
-    /// Returns the restore points to keep, given (id, time, complete) in ascending order. The last
-    /// complete one is always kept. An incomplete one never displaces a complete one, and expires
-    /// once newer restore points, complete or not, fill the daily allowance.
+    /// Returns the ids of the restore points to keep. `points` holds the id, time and completeness
+    /// of each restore point, oldest first.
+    ///
+    /// The newest complete restore point is always kept. An incomplete one never displaces a
+    /// complete one, and expires once newer restore points, complete or not, cover [`Self::days`]
+    /// days.
     pub(crate) fn points_to_keep(
         &self,
         points: &[(u64, Timestamp, bool)],

@@ -42,7 +42,8 @@ pub(crate) struct RunOptions<'a> {
     pub(crate) parts: &'a NodeState,
     pub(crate) plan: Uuid,
     pub(crate) header: BackupHeader,
-    /// The wrapped key that the target should hold.
+    /// The repository key, encrypted with the plan's passphrase. The backup target must hold a copy
+    /// of it.
     pub(crate) wrapped: &'a WrappedKey,
     /// The local directory for this node's cache of the repository.
     pub(crate) folder: &'a Path,
@@ -145,8 +146,8 @@ impl BackupRun<'_> {
         self.options.progress.lock().bytes += bytes;
     }
 
-    /// Removes a file if this run still holds the fencing token, since another run might otherwise
-    /// depend on the file.
+    /// Removes a file from the backup target. Fails if this run has lost the fencing token to a
+    /// newer run, because that run might depend on the file.
     async fn remove(&mut self, path: &str) -> Result<()> {
         self.repository.check_token(self.token).await?;
         self.repository.remove(path).await
@@ -163,7 +164,8 @@ impl BackupRun<'_> {
             self.repair_packs(&prune::referenced_packs(&summaries), &latest_packs).await?;
         self.set_step("saving");
         let directory = self.save_directory().await?;
-        // The modseqs of another cluster's mailboxes are not comparable with those of this cluster.
+        // A restore point that another cluster wrote cannot be the baseline for an incremental
+        // backup, because its modseqs are not comparable with those of this cluster.
         let mailboxes =
             self.save_mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
         self.packer.flush().await?;
@@ -181,8 +183,9 @@ impl BackupRun<'_> {
         };
         let all = summaries.iter().map(|one| &one.info).chain([&info]);
         let mut earlier: Vec<_> = all.map(|one| (one.id, one.at, one.complete)).collect();
-        // Points that expire now are omitted, so that they are not reported as missing if the
-        // retention is extended later.
+        // The new restore point lists the earlier ones that should exist. Those that expire in this
+        // run are left out, so that they are not reported as missing if the retention is extended
+        // later.
         let kept = self.options.retention.points_to_keep(&earlier, self.options.zone);
         earlier.retain(|one| one.0 != info.id && kept.contains(&one.0));
         let header = self.options.header.clone();
@@ -204,7 +207,8 @@ impl BackupRun<'_> {
                 before.files_of(pack).iter().all(|file| now.files_of(pack).contains(file));
             let is_intact =
                 has_all && !now.files_of(pack).is_empty() && !now.wrong_size.contains(&pack);
-            // The packs of a mailbox that could not be read were not repaired either.
+            // The damaged packs of a mailbox that could not be read from its store were not
+            // repaired, so an incomplete restore point may still refer to them.
             let is_expected = !point.info.complete && self.damaged.contains(&pack);
             if !is_intact && !is_expected {
                 self.repository.record_damage(pack);
@@ -218,7 +222,8 @@ impl BackupRun<'_> {
     async fn finish(&mut self) -> Result<()> {
         self.set_step("tidying up");
         for pack in self.damaged.clone() {
-            // The pack is merged into one file again, so that a listing reveals its loss.
+            // A repair can leave a pack spread over extra files. They are merged, so that a listing
+            // of the target is enough to detect the loss of one of the pack's files.
             if self.repository.files_of(pack, true).await?.len() > pack.copies() {
                 self.rewrite(pack, |_| true).await?;
             }

@@ -88,7 +88,8 @@ impl BackupRunner {
             let due = || {
                 self.plans.due_job(&plan, &self.plans.state(plan.id)).filter(|_| self.is_leader())
             };
-            // A new leader may not yet have applied the entry that marks the job as done.
+            // A new leader may not yet have applied the entry that marks the job as done, so the
+            // job is checked again after a read barrier.
             if due().is_none() || self.parts.directory.group().read_barrier().await.is_err() {
                 continue;
             }
@@ -238,7 +239,8 @@ impl BackupRunner {
             Err(BackupError::OwnedByOtherCluster) => false,
             other => other.map(|()| true)?,
         };
-        // The passphrase is useless without the wrapped key on the target.
+        // The passphrase opens the backups only together with the wrapped key on the target, so the
+        // test also checks and repairs the key files.
         let wrapped = repository.newest_key(&plan.wrapped).await?;
         if is_writable {
             report.damaged = repository.ensure_key_files(&wrapped).await?;

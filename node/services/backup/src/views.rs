@@ -198,7 +198,8 @@ pub struct RestoreTestReport {
 pub struct BackupAlert {
     /// A key that stays the same for the same problem. Administrators get one notification per key.
     pub key: String,
-    /// Whether mail lacks a backup that it should have.
+    /// Whether the alert is critical: a backup has failed, is incomplete or is overdue, or a
+    /// restore test has failed and no repair has followed.
     pub grave: bool,
     /// A short title, suitable as a subject line.
     pub title: String,

@@ -15,8 +15,8 @@ pub(crate) fn is_resource(account: &Account) -> bool {
     matches!(account.kind, AccountKind::Resource(_))
 }
 
-/// Returns whether the account is a shared mailbox or a resource. No login ever creates the default
-/// folders of such an account.
+/// Returns whether the account is a shared mailbox or a resource. Nobody signs in to such an
+/// account, so its default folders must be created when another user accesses it.
 fn has_no_login(account: &Account) -> bool {
     account.is_shared_mailbox() || is_resource(account)
 }
@@ -67,7 +67,8 @@ impl CalendarService {
         Some(CollectionView {
             viewer: viewer.id.0,
             may_send: self.directory.acts_for(viewer.id, owner.id),
-            // These accounts have no personal owner who could manage their private events.
+            // Shared mailboxes, resources and public folders have no personal owner, so users with
+            // `Own` access may read their private events.
             sees_private: access == ShareAccess::Own && (has_no_login(owner) || owner.is_public()),
             ..self.shared_view(CollectionView::for_owner(owner.id, folder, all), access)
         })

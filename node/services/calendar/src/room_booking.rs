@@ -33,8 +33,9 @@ impl CalendarService {
             && self.directory.account(view.owner).is_some_and(|one| is_resource(&one))
     }
 
-    /// Rejects an event that conflicts with another booking of the resource. The result is valid
-    /// only while the calendar is in the state that `view` records.
+    /// Rejects an event that conflicts with another booking of the resource. The caller must make
+    /// its write conditional on the folder modseq in `view`, because a concurrent booking would
+    /// invalidate the check.
     pub async fn check_booking(
         self: &Arc<Self>,
         view: &CollectionView,

@@ -1,4 +1,5 @@
-//! Upper bounds for the DTSTAMP of earlier scheduling messages, which keep successive messages about one event in order.
+//! Provides an upper bound for the DTSTAMP of the scheduling messages already sent for an event, so
+//! that the next message can carry a later DTSTAMP and recipients apply them in order.
 
 use std::collections::HashMap;
 
@@ -11,10 +12,12 @@ pub fn modified(object: &Object) -> i64 {
     i64::try_from(object.changed.0 / 1000).unwrap_or(0)
 }
 
-/// The DTSTAMP of the messages that were sent for events removed through this node, by owner and UID.
+/// The DTSTAMP of the last scheduling message for each event that was removed through this node, by
+/// owner and UID.
 ///
-/// Some clients move an event with DELETE followed by PUT, and no stored object connects the two requests. An entry is needed only until the
-/// clock has passed it.
+/// Some clients move an event with DELETE followed by PUT. The messages for the PUT need a later
+/// DTSTAMP than those for the DELETE, but no stored object remains to supply it. An entry is
+/// dropped once its DTSTAMP is in the past.
 #[derive(Default)]
 pub(crate) struct RemovalStamps(Mutex<HashMap<(AccountId, String), i64>>);
 

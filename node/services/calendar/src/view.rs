@@ -71,8 +71,9 @@ impl CollectionView {
         }
     }
 
-    /// Returns the resource name that the viewer sees. Most clients derive names from UIDs, and
-    /// some derive UIDs from titles.
+    /// Returns the resource name that the viewer sees. A viewer with free/busy access sees only a
+    /// hash, because the name can reveal the event's title: most clients derive names from UIDs,
+    /// and some derive UIDs from titles.
     pub fn visible_name(&self, name: &str) -> String {
         let Some(key) = &self.masking_key else { return name.to_owned() };
         let hash = blake3::keyed_hash(key, name.as_bytes()).to_hex();

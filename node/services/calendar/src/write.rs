@@ -222,7 +222,8 @@ impl CalendarService {
         let mut new = Calendar::parse(&sent)?;
         let has_duplicates = new.remove_duplicates();
         let other = match (view.access, &old) {
-            // Alarms belong to the owner.
+            // Alarms belong to the calendar's owner, so another user can neither add nor change
+            // them.
             (Some(_), Some(old)) => Some(sharing::with_owner_alarms(&new, old, &zones)),
             (Some(_), None) => Some(sharing::without_alarms(&new)),
             (None, _) => has_duplicates.then(|| new.to_bytes()),

@@ -128,7 +128,8 @@ impl Inspector {
                 .iter()
                 .for_each(|child| self.inspect_part(outer, message, child, depth));
         }
-        // The parser keeps one field of each name, but a client may choose another.
+        // The parser uses only one Content-Type and one Content-Disposition field, but a mail
+        // client may use a duplicate instead. Each field is therefore also interpreted separately.
         let fields = header.all("Content-Type").chain(header.all("Content-Disposition"));
         let per_field =
             fields.take(MAX_FIELDS + 1).map(|field| MessageStructure::parse(field.raw).root);

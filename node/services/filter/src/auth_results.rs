@@ -62,7 +62,7 @@ fn is_internal(field: &Field<'_>) -> bool {
 }
 
 /// Returns the message without the fields that claim to come from this server, or `None` if it has
-/// none. `runs_on_this_node` identifies our host names.
+/// none. `is_ours` returns whether a host name belongs to this cluster.
 pub fn strip_forged(message: &[u8], is_ours: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
     let header = Header::parse(message);
     let forged = |field: &Field<'_>| {

@@ -184,7 +184,8 @@ struct Trainer {
     context: TrainingContext,
     /// The day to which the counts in `by_user` refer.
     day: u64,
-    /// The number of samples contributed today by each user and, under `None`, by each domain.
+    /// The number of samples contributed today by each user. The key with `None` as the account
+    /// holds the total of the domain.
     by_user: HashMap<(DomainId, Option<AccountId>), u32>,
     samples: Vec<TrainingSample>,
     correspondents: Vec<Vec<u8>>,
@@ -206,9 +207,9 @@ impl Trainer {
         }
     }
 
-    /// Returns whether automatic training should use a message of this class. Only the class that
-    /// is under-represented is trained, because the best ratio is two ham messages to one spam
-    /// message.
+    /// Returns whether automatic training should use a message of this class. Training aims at two
+    /// ham messages for each spam message, so a class is skipped while it is well ahead of that
+    /// ratio.
     async fn needs_class(&self, domain: DomainId, is_spam: bool) -> bool {
         let table = self.context.directory.bayes_table(domain).await;
         let [ham, spam] = table.ok().flatten().map(|table| table.messages).unwrap_or_default();

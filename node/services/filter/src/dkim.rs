@@ -154,10 +154,12 @@ fn signature<K: SigningKey>(
     signer: &DkimSigner<K, Done>,
     message: &[u8],
 ) -> Result<String, String> {
-    // mail-auth hashes whitespace-only lines at the end of the body, which relaxed canonicalization removes.
+    // Whitespace-only lines at the end of the body are trimmed first, because `mail-auth` hashes
+    // them although relaxed canonicalization removes them.
     let signature =
         signer.sign(trim_trailing_blank_lines(message)).map_err(|error| error.to_string())?;
-    // If the signature fills its last line, mail-auth folds before the final `;`, and dkimpy treats that whitespace as signed.
+    // If the signature fills its last line, `mail-auth` folds the field before the final `;`. The
+    // fold is removed, because the dkimpy verifier treats that whitespace as signed.
     Ok(signature.to_header().replace("\r\n\t;\r\n", ";\r\n"))
 }
 

@@ -26,7 +26,8 @@ pub use spam_filter::{ExternalScore, external_score};
 const CACHE_TTL: Duration = Duration::from_secs(3600);
 /// Maximum number of cached results.
 const MAX_CACHE_ENTRIES: usize = 10_000;
-/// A message whose scan always times out is accepted on this attempt.
+/// The number of delivery attempts after which a message whose scan keeps timing out is accepted
+/// unscanned, unless mail is configured to be deferred indefinitely.
 const MAX_ATTEMPTS: u32 = 3;
 
 /// A message and its envelope, as they are passed to a scanner.

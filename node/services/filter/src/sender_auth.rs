@@ -156,8 +156,9 @@ pub async fn authenticate(
     let domain = sender.rsplit_once('@').map_or(helo, |(_, domain)| domain);
 
     let whole = parse_message(message);
-    // `mail-auth` hashes whitespace-only lines at the end of the body, which relaxed
-    // canonicalisation removes (RFC 6376 §3.4.4).
+    // `mail-auth` hashes whitespace-only lines at the end of the body, although relaxed
+    // canonicalisation removes them (RFC 6376 §3.4.4). A copy without these lines is therefore
+    // prepared for a second verification.
     let trimmed = trim_trailing_blank_lines(message);
     let shorter = (trimmed.len() < message.len()).then(|| parse_message(trimmed));
     let (spf, signatures) = tokio::join!(

@@ -203,7 +203,8 @@ impl RuleContext<'_> {
     /// spoofing.
     fn is_forged(&self) -> bool {
         let unknown = self.sender.dmarc.outcome == AuthResult::TempError;
-        // DMARC authenticates one domain, so it says nothing about authors in several.
+        // DMARC authenticates only one domain, so a message with `From` addresses in several
+        // domains never counts as authenticated.
         let first = self.author_host().unwrap_or_default();
         let mut hosts = self.from.iter().filter_map(|one| one.host.as_deref());
         let has_several = hosts.any(|host| !host.eq_ignore_ascii_case(first));

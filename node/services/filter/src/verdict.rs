@@ -50,7 +50,7 @@ pub struct Thresholds {
 pub enum DecidedBy {
     /// The total spam score.
     SpamScore,
-    /// The DMARC policy of the `From` domain, which did not send the message.
+    /// The DMARC policy of this `From` domain, because the message failed DMARC.
     DmarcPolicy(String),
     /// An allow or block list.
     SenderList,

@@ -95,7 +95,8 @@ impl StoredVerdict {
         }
     }
 
-    /// Explains the verdict to a recipient, who does not own the lists and rules.
+    /// Returns an explanation of the verdict for the recipient. It attributes lists and rules to
+    /// the organisation, so that the recipient does not mistake them for personal ones.
     pub fn explanation(&self) -> String {
         match &self.decided_by {
             DecidedBy::SenderList => "The sender is on a list of the company.".to_owned(),

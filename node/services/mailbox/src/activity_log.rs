@@ -62,7 +62,7 @@ impl ActivityLogAction<'_> {
         }
     }
 
-    /// Returns an entry for this action that names no messages and no user yet.
+    /// Returns a log entry for this action. The caller adds the messages and the acting user.
     pub fn entry(self) -> SharedMailboxAuditEntry {
         SharedMailboxAuditEntry { what: self.to_string(), ..SharedMailboxAuditEntry::default() }
     }

@@ -12,8 +12,8 @@ use crate::{
     tracker::ProgressTracker,
 };
 
-/// Up to this many items may all disappear from the source and still be treated as deleted on
-/// purpose.
+/// If all items disappear from the source, the deletion is treated as deliberate only if there were
+/// at most this many.
 pub(crate) const SMALL_DELETION_LIMIT: usize = 10;
 
 /// The parameters and resources of a run.
@@ -27,7 +27,7 @@ pub(crate) struct MigrationRun {
     pub is_final: bool,
     /// Maximum message size, in bytes.
     pub max_message_size: u64,
-    /// The unit of the retry delays.
+    /// The unit in which retry delays are counted: one second, or less in tests.
     pub time_unit: Duration,
     pub throttle: Arc<Throttle>,
     pub clock: Arc<dyn Clock>,
@@ -39,8 +39,8 @@ pub(crate) struct SourceRun<'a> {
     pub run: &'a MigrationRun,
     pub origin: ShortHash,
     pub is_server: bool,
-    /// The other sources of the migration. Ledger records that belong to none of them came from
-    /// this source under an earlier name.
+    /// The ids of the migration's other sources. A ledger record that belongs to none of them is
+    /// attributed to this source, whose id may have changed since the record was written.
     pub other_sources: HashSet<ShortHash>,
     /// Whether all folders were listed.
     pub is_complete: bool,

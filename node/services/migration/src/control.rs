@@ -392,7 +392,8 @@ impl Migrations {
     /// Deletes a migration with its passwords and reports. Imported data remains.
     pub async fn remove(&self, actor: Actor, plan: Uuid) -> Result<(), MigrationError> {
         if stored_plan(&self.directory, plan).is_err() {
-            // The ledgers stay, because only the unreadable record names their store.
+            // The migration's record is unreadable. Its ledgers cannot be deleted, because only
+            // that record names the store that holds them.
             let users = self.directory.scan::<StoredUser>(plan.as_bytes()).into_iter();
             let users = users.map(|(key, _)| Change::remove::<StoredUser>(key));
             return self

@@ -12,8 +12,8 @@ use posthouse_store::{
 };
 use uuid::Builder;
 
-/// The time zone database, whose names mean the same for all users. The zone of a floating time
-/// depends on the viewer and does not matter here.
+/// The time zone database that all imports share. It needs no per-user default zone, because that
+/// default applies only to floating times, which are resolved when they are viewed.
 pub static ZONES: LazyLock<TimeZones> = LazyLock::new(TimeZones::default);
 
 /// A calendar or address book object that is ready to be stored.

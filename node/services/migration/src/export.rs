@@ -44,7 +44,7 @@ pub enum ExportPacking {
     /// A ZIP archive of any size.
     #[default]
     Zip,
-    /// A stream for the command-line tool, which writes the files as they arrive.
+    /// A stream of files for the command-line tool, which writes each file to disk as it arrives.
     Pieces,
 }
 

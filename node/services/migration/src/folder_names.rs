@@ -30,8 +30,8 @@ fn declared_use(role: FolderRole) -> Option<FolderUse> {
     })
 }
 
-/// Returns the special use of each folder. A use that the source assigns to no folder is inferred
-/// from the folder names.
+/// Returns the special use, such as Sent or Trash, of each folder. If the source declares no folder
+/// for a special use, the folder is inferred from its name.
 pub(crate) fn special_uses(folders: &[SourceFolder]) -> Vec<Option<FolderUse>> {
     let taken: HashSet<_> = folders.iter().filter_map(|folder| declared_use(folder.role)).collect();
     let by_name = |folder: &SourceFolder| match folder.path.as_slice() {
@@ -81,7 +81,8 @@ pub(crate) fn map_names(
         }
     };
     let mut all: Vec<MappedName> = folders.iter().map(mapped).collect();
-    // Folders that are distinct in the source must remain distinct.
+    // Adjusted names can collide. A numeric suffix keeps folders distinct that are distinct in the
+    // source.
     let unchanged = all.iter().filter(|mapped| !mapped.is_adjusted);
     let mut taken: HashMap<String, u32> =
         unchanged.map(|mapped| (mapped.name.clone(), 1)).collect();

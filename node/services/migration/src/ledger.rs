@@ -17,7 +17,8 @@ use crate::{
     target::{RunError, TargetMailbox, split_refusal, unexpected_response},
 };
 
-/// The ledger uses folders that every mailbox has.
+/// The folders that hold the records and the report. Every mailbox has these folders, so the ledger
+/// need not create any.
 const RECORDS_FOLDER: &str = "INBOX";
 const REPORT_FOLDER: &str = "Drafts";
 /// The media type is not text, so that the records are not added to the full-text index.
@@ -95,8 +96,8 @@ pub(crate) struct AppendIntent {
     pub messages: Vec<(String, ImportedMessage)>,
 }
 
-/// One record of the ledger. The first field identifies the source folder, or the request in
-/// `AppendIntent` and `Outcome`.
+/// One record of the ledger. In `Folder`, `Message` and `Objects`, the first field identifies the
+/// source folder. In `AppendIntent` and `Outcome`, it is the id of the append request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum LedgerRecord {
     /// The id of the local INBOX. A different id means that the mailbox was recreated, which

@@ -53,13 +53,14 @@ struct MailImporter<'a> {
     /// The local folders, by id.
     local_folders: HashMap<u64, posthouse_store::Folder>,
     missing: HashMap<ShortHash, Vec<MissingMessage>>,
-    /// For each source folder, the keys that were absent from its last listing.
+    /// For each source folder, the keys of imported messages that were absent from its last
+    /// listing.
     missed: HashMap<ShortHash, HashSet<String>>,
     /// For each local folder, the messages that did not come from this source. They are loaded on
     /// first use.
     unmatched_messages: HashMap<u64, HashMap<ShortHash, Vec<Uid>>>,
-    /// The sizes of new messages that could not be imported. Each of them may be one of the missing
-    /// messages.
+    /// The sizes of new messages that could not be imported. A missing message of the same size is
+    /// not deleted locally, because it may merely have been moved in the source.
     failed_sizes: HashSet<u64>,
     /// Whether all folders were read completely.
     is_complete: bool,
@@ -119,9 +120,11 @@ pub(crate) async fn import(
     let listed = all.iter().map(|sync| sync.folder_key).collect();
     importer.mark_missing_folders(&listed);
     // A message that was moved while the folders were being listed may be in none of the listings.
+    // If messages are missing in the final run, all folders are therefore listed again.
     let needs_relisting = run.is_final && !importer.missing.is_empty();
     for sync in &all {
-        // Nothing is deleted on the evidence of a single listing.
+        // A folder with missing messages is listed again, so that nothing is deleted on the
+        // evidence of a single listing.
         let has_missing = run.syncs_changes
             && importer.missed.get(&sync.folder_key).is_some_and(|it| !it.is_empty());
         if sync.new == 0 && !needs_relisting && !has_missing {
@@ -221,8 +224,8 @@ impl<'a> MailImporter<'a> {
         Ok(())
     }
 
-    /// Records the messages that a listing lacks, and clears those that only the previous listing
-    /// lacked.
+    /// Marks imported messages as missing if the folder's listing lacks them, and removes the mark
+    /// from those that the listing contains again.
     fn mark_missing(
         &mut self,
         folder_key: ShortHash,

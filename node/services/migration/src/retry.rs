@@ -108,7 +108,8 @@ impl RetryingSource {
                 Err(other) => return Err(other),
             };
             sleep(self.time_unit * RETRY_DELAYS.get(attempts).copied().unwrap_or(0)).await;
-            // The message can be blamed only if the server responds to other requests.
+            // The folder is listed to check that the server responds to other requests. Only then
+            // can the failure be attributed to a message in the batch.
             if attempts > 0 || part.len() == 1 {
                 self.list(folder).await?;
             }

@@ -34,8 +34,8 @@ use crate::{
     tracker::ProgressTracker,
 };
 
-/// Intervals in time units: between polls, between progress updates, and before a restart after the
-/// local store was unavailable.
+/// The interval between polls, the interval between progress updates, and the delay before a run
+/// restarts after the local store was unavailable. All are multiples of `time_unit`.
 const POLL_INTERVAL: u32 = 3;
 const PROGRESS_INTERVAL: u32 = 2;
 const RESTART_DELAY: u32 = 2;
@@ -197,7 +197,8 @@ impl MigrationScheduler {
         let is_on = matches!(plan.state, MigrationState::Prepared | MigrationState::Running);
         is_on
             && match began {
-                // The final run itself changes the stage when it completes.
+                // The final run changes the user's stage when it completes, so it is cancelled only
+                // if the cutover has been undone.
                 (RunTrigger::Cutover, _) => user.stage != MigrationStage::Before,
                 (_, stage) if stage != user.stage => false,
                 (RunTrigger::Request(_), _) => self.migrations.run_request(id, account).is_some(),

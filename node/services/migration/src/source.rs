@@ -74,7 +74,8 @@ impl MigrationSource {
             return self.address();
         };
         let clear = if *security == Security::None { ", clear" } else { "" };
-        // This secret is sent to Microsoft, and the server receives only a token.
+        // With Microsoft 365 authentication, the secret goes to Microsoft and the IMAP server
+        // receives only a token, so this counts as a different destination.
         let token =
             if matches!(login_method, MigrationLogin::Microsoft { .. }) { ", token" } else { "" };
         format!("{host}:{port}{clear}{token}")

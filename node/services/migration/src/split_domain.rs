@@ -24,7 +24,8 @@ pub(crate) fn with_routing_changes(directory: &Directory, changes: Vec<Change>) 
         }
     }
     let (mut sharing_plan, mut on_source) = (None, BTreeSet::new());
-    // In key order, each migration immediately precedes its users.
+    // A user's key begins with the migration id, so in key order each migration is followed by its
+    // users.
     for (key, text) in after.into_iter().filter_map(|(key, text)| Some((key, text?))) {
         let Some((plan, user)) = key.split_at_checked(16) else { continue };
         if let Ok(user) = Uuid::from_slice(user) {

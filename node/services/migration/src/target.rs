@@ -48,7 +48,7 @@ pub(crate) fn split_refusal<T>(
 pub(crate) struct TargetMailbox {
     pub stores: Stores,
     pub mailbox: MailboxId,
-    /// The store of a mailbox that is not in the directory.
+    /// The store that holds the mailbox. It is set only if the directory does not list the mailbox.
     pub store: Option<GroupId>,
 }
 

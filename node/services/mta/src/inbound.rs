@@ -41,8 +41,8 @@ pub use harvest::MAX_UNKNOWN_RECIPIENTS;
 pub use pipeline::Accepted;
 pub use restrictions::SenderKind;
 
-/// The default timeout for all filtering of a message. Real senders give up long before the RFC
-/// allows them to.
+/// The default timeout for all filtering of a message. It is short because many SMTP clients
+/// disconnect long before the timeout that RFC 5321 recommends.
 pub const FILTER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Accepts messages on behalf of all protocols of a node.

@@ -91,8 +91,9 @@ impl OutboundLimiter {
         }
         let Some((window, limit)) = self.charge(account, count, "").await else { return Ok(()) };
         let refused = RateWindow { counter: "refused", ..window };
-        // Clients retry after a temporary failure, so each message counts once, and never so much
-        // that it alone locks the account.
+        // Rejected recipients count towards locking the account. Each message is counted only once,
+        // because clients retry after a temporary failure, and its count is capped at `limit`, so
+        // that a single message cannot lock the account.
         if self.claim_once(RateWindow { counter: "tried", ..window }, message).await == Ok(true)
             && !self.acquire(refused, limit * (LOCK_FACTOR - 1) - 1, count.min(limit)).await
             && self.lock(window, limit).await
@@ -176,7 +177,8 @@ impl OutboundLimiter {
         }
     }
 
-    /// Claims a key that can be claimed once per window. Returns whether this call claimed it.
+    /// Claims `slice` in this window for the whole cluster. Returns false if it was already
+    /// claimed.
     async fn claim_once(&self, window: RateWindow, slice: u64) -> Result<bool, ()> {
         let RateWindow { account, length, index, counter } = window;
         let numbers = [length, index, slice].map(u64::to_be_bytes).concat();

@@ -6,8 +6,8 @@ pub(crate) const NOTIFY_SUCCESS: u8 = 1;
 /// user with this address, and aliases were expanded at acceptance. Releases that do not know the
 /// flag expand them again.
 pub(crate) const FLAG_MAILBOX: u8 = 0x80;
-/// Used with [`FLAG_MAILBOX`]: the user had left at acceptance, and the leaver policy selected this
-/// mailbox.
+/// Used with [`FLAG_MAILBOX`]: the addressed user had already left the organisation when the
+/// message was accepted, and the policy for leavers selected this mailbox.
 pub(crate) const FLAG_LEAVER_RESOLVED: u8 = 0x40;
 /// Used with [`FLAG_MAILBOX`]: the user has no address, and the local part is the account id.
 /// Requires level 8.

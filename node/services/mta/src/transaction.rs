@@ -32,7 +32,7 @@ pub struct Peer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuthenticatedUser {
     pub account: AccountId,
-    /// The account that authenticated, if it acts as another account.
+    /// The account whose credentials were used, if the session acts as a different account.
     pub acting: Option<AccountId>,
     /// The name to use in the log.
     pub name: String,

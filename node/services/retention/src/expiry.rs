@@ -177,7 +177,8 @@ impl ExpiryRunner<'_> {
             let due =
                 self.exclude_held(mailbox, folder, old, &holds, MAX_MESSAGES_PER_FOLDER).await?;
             for batch in due.iter().collect::<Vec<Uid>>().chunks(BATCH_SIZE) {
-                // A changed rule or a new hold takes effect immediately.
+                // Rules and holds are checked again before each batch, so that a change stops the
+                // deletion immediately.
                 if self.rules(account)? != rules
                     || MailboxHolds::for_account(self.directory, account.id).0 != holds.0
                 {

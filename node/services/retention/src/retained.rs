@@ -19,8 +19,9 @@ pub use browse::{
     RetainedMessageSummary,
 };
 
-/// Returns the change that removes an account and retains its mailbox. Below the required cluster
-/// level, [`find_orphans`] discovers the mailbox later.
+/// Returns the change that removes an account and retains its mailbox. If the cluster level does
+/// not support retained mailboxes yet, the change only removes the account, and [`find_orphans`]
+/// registers the mailbox later.
 pub fn removal_change(directory: &Directory, account: &Account, rights: Rights) -> Change {
     if !directory.supports_level(RetainedMailbox::LEVEL) {
         return Change::RemoveAccount(account.id);
@@ -87,7 +88,8 @@ pub async fn erase(
     let mailbox = MailboxId(id.0);
     let name = directory.retained_mailbox(id)?.ok_or(Refusal::NoSuchMailbox(mailbox))?.label(id);
     check_not_held(directory, id, &name)?;
-    // A lagging node cannot complete this write, so the following check does not use stale holds.
+    // Once this audit entry is written, this node has applied all earlier directory changes, so the
+    // second check below sees every hold.
     directory
         .change(actor.clone(), Change::Audit(format!("erases the kept mailbox of {name}")))
         .await?;
@@ -157,8 +159,8 @@ async fn find_orphans_in(
             .filter(|id| !id.is_archive() && !id.is_migration_state())
             .filter(is_unknown)
         {
-            // A new user's mailbox is created before the account, and is empty until the account
-            // exists.
+            // Empty mailboxes are skipped. A new user's mailbox is created before the account, so
+            // an empty one may belong to an account that is being created.
             match stores.request_in(group, Request::Quota { mailbox }).await? {
                 Response::Quota { usage, .. } if usage.items > 0 => {}
                 _ => continue,
@@ -169,7 +171,8 @@ async fn find_orphans_in(
                 .unwrap_or_default();
             let retained = RetainedMailbox { guess, ..RetainedMailbox::default() };
             let id = AccountId(mailbox.0);
-            // After a write, this node is up to date with all accounts.
+            // Writing the audit entry brings this node's directory up to date, so the second check
+            // below sees any account that was created in the meantime.
             let actor = || Actor::System("mailboxes without a user".into());
             let text =
                 format!("store {} has a mailbox without a user: {}", store.0, retained.label(id));

@@ -192,7 +192,8 @@ async fn complete_challenges(
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization?;
         if authorization.status != AuthorizationStatus::Pending {
-            // The CA has cached an earlier authorization.
+            // Only a pending authorization needs a challenge. The CA may reuse one from an earlier
+            // order.
             continue;
         }
         let name = authorization.identifier().to_string();

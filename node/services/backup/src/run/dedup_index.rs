@@ -74,7 +74,8 @@ impl DedupIndex {
         .await
     }
 
-    /// Removes all files except the given ones, and returns those that are not indexed yet.
+    /// Removes from the index all pack files that are not in `existing`, and returns the files in
+    /// `existing` that are not indexed yet.
     pub(super) async fn retain_files(&self, existing: Vec<PackFile>) -> Result<Vec<PackFile>> {
         self.transact(move |db| {
             let mut existing: HashMap<_, _> =

@@ -19,7 +19,8 @@ use crate::{
     },
 };
 
-/// The age after which stores have deleted a row of the mailbox audit log.
+/// The age at which a record is sure to have expired from the mailbox audit log in the store: the
+/// retention period plus a margin of two days.
 const AUDIT_LOG_RETENTION_MS: u64 = (posthouse_store::AuditRecord::RETENTION_DAYS + 2) * 86_400_000;
 
 /// The new and changed items of one folder segment.
@@ -103,7 +104,8 @@ impl BackupRun<'_> {
         match self.repository.read_manifest(list).await {
             Ok(list) => Ok(Ok(list)),
             Err(BackupError::MissingOrDamaged(_)) => {
-                // Otherwise an identical manifest would be deduplicated against the damaged one.
+                // The damaged pack is removed from the deduplication index. Otherwise an identical
+                // new manifest would not be uploaded and would refer to the damaged copy.
                 self.packer.index.remove_pack(list.pack).await?;
                 if !self.damaged.contains(&list.pack) {
                     self.repository.record_damage(list.pack);
@@ -212,7 +214,8 @@ impl BackupRun<'_> {
                 *counts.entry(FolderSegment::span_of(uid)).or_default() += 1;
             }
             segments.retain(|span, _| counts.contains_key(span));
-            // A changed item count is the only sign of a deletion.
+            // Deleted items are not reported as changes, so a segment whose item count has changed
+            // is saved again.
             for segment in segments
                 .values()
                 .filter(|segment| counts.get(&segment.span) != Some(&segment.count))
@@ -284,7 +287,8 @@ impl BackupRun<'_> {
         let pending: Vec<_> = all.values().filter(needs_body).map(|one| one.item.clone()).collect();
         let mut found = self.packer.find(pending.iter().map(|item| item.body).collect()).await?;
         for batch in batches(&pending, |item| item.size) {
-            // Recoverable items cannot be browsed in a restore point, so they need no label.
+            // Recoverable items cannot be browsed in a restore point, so they need no label (the
+            // sender and subject).
             let is_browsable = folder.purpose != FolderUse::Recovery;
             let lacks_label =
                 |uid: Uid| is_browsable && new.contains(&uid) && !envelopes.contains_key(&uid);

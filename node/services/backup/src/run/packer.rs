@@ -90,7 +90,8 @@ impl Packer {
         let bytes = encode(manifest)?;
         let hash = hash_of(&bytes);
         let pack = match self.find([hash].into()).await?.remove(&hash) {
-            // A match in a body pack is not used, because body packs have only one copy.
+            // Manifests must be stored redundantly. An identical blob in a body pack is therefore
+            // not reused, because body packs have only one copy.
             Some(pack) if pack.copies() > 1 => pack,
             _ => self.add(PackKind::Manifests, hash, bytes).await?,
         };

@@ -43,7 +43,8 @@ impl PointCensus {
         last: Option<u64>,
     ) -> Result<Self> {
         let (mut summaries, mut newest) = (repository.summaries().await?, None);
-        // Summaries are cached, so their files may have been damaged since they were read.
+        // A summary comes from the cache, so its restore point may have been damaged since. Restore
+        // points are therefore read, newest first, until an intact one is found.
         while newest.is_none()
             && let Some(id) = summaries.last().map(|summary| summary.info.id)
         {
@@ -143,8 +144,8 @@ impl LiveBlobs {
         }
     }
 
-    /// Reads and marks a manifest, or returns an empty one if it was already visited. `packs` are
-    /// the packs that it refers to.
+    /// Reads a manifest and marks it as referenced. Returns an empty manifest if this one was
+    /// already visited. `packs` are the packs that the manifest refers to.
     async fn visit_manifest<T: serde::de::DeserializeOwned + Default>(
         &mut self,
         repository: &Repository,
@@ -230,8 +231,8 @@ impl BackupRun<'_> {
         for summary in summaries {
             let point = repository.point(summary.info.id).await?;
             for part in &point.directory {
-                // The chunk's size is unknown here. An underestimate only causes the pack to be
-                // examined.
+                // The chunk's size is unknown here and is counted as 0. An underestimate is safe,
+                // because it only makes the pack a candidate for rewriting.
                 live.add(*part, 0);
             }
             for mailbox in &point.mailboxes {

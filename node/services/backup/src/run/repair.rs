@@ -27,8 +27,8 @@ impl BackupRun<'_> {
             files.iter().filter(|(id, has_both_copies)| !**has_both_copies || Some(**id) == newest)
         {
             for path in self.repository.check_point(*id, true).await? {
-                // A newer restore point was still being written when its run was interrupted, which
-                // is not damage.
+                // A restore point newer than `last_point` was still being written when its run was
+                // interrupted, so its missing copy is not reported as damage.
                 if Some(*id) <= self.options.last_point {
                     add_report_line(&mut self.report.damaged, &path);
                 }
@@ -37,8 +37,9 @@ impl BackupRun<'_> {
         Ok(())
     }
 
-    /// Reports the expected restore points that are missing. The same cause may have overwritten
-    /// packs, which a listing does not reveal, so all pack indexes are read again.
+    /// Reports restore points that should exist but are missing. Whatever removed them may also
+    /// have overwritten packs, which a listing does not reveal, so the deduplication index is
+    /// cleared and all pack indexes are read again.
     pub(super) async fn report_missing_points(&mut self, missing: &[u64]) -> Result<()> {
         for id in missing {
             add_report_line(&mut self.report.damaged, &format!("points/{id}-*"));
@@ -66,7 +67,8 @@ impl BackupRun<'_> {
         damaged.extend(
             marked.iter().chain(&inventory.wrong_size).chain(&self.repository.damaged_packs()),
         );
-        // A pack that no restore point refers to may never have been verified after its upload.
+        // A pack that no restore point refers to may never have been verified after its upload, so
+        // it is read in full before it is indexed.
         damaged.extend(self.index_new_files(&inventory, |pack| !needed.contains(&pack)).await?);
         let mut changed = false;
         for pack in damaged.iter().copied() {
@@ -148,7 +150,8 @@ impl BackupRun<'_> {
             let (intact, is_complete) = self.repository.read_all(file).await?;
             let is_readable =
                 is_complete || self.repository.is_readable(&file.path(), file.size).await;
-            // If a second read yields more intact blobs, the file has not been fully salvaged.
+            // A damaged file is read twice. If the second read yields more intact blobs, the read
+            // errors are transient and the file does not count as salvaged.
             let is_salvaged = is_complete
                 || (is_readable && self.repository.read_all(file).await?.0.len() <= intact.len());
             blobs.extend(

@@ -115,7 +115,8 @@ fn packaged_file(stream: &[u8]) -> Option<(String, &[u8])> {
     // The stream begins with its size and the number 2.
     let (_label, rest) = string(stream.get(4..)?.strip_prefix(&[2, 0])?)?;
     let (_source_path, rest) = string(rest)?;
-    // Windows extracts the file under this name. Its type and the length of the path precede it.
+    // Windows extracts the file under the name in this path. The 8 skipped bytes hold the object
+    // type and the length of the path.
     let (path, rest) = string(rest.get(8..)?)?;
     let (size, rest) = rest.split_first_chunk()?;
     let content = rest.get(..u32::from_le_bytes(*size) as usize).unwrap_or(rest);

@@ -26,7 +26,8 @@ pub(super) fn inspect(
             depth + 1,
         ),
         None if title.is_empty() => {}
-        // The content is in MAPI properties, which are not parsed.
+        // The attachment's content is in MAPI properties, which are not parsed, so the file is
+        // reported as unchecked.
         None => inspector.inspect_file(
             &nested_name(name, title),
             &[],

@@ -55,10 +55,11 @@ impl SenderList {
     /// Maximum number of entries in each of the two lists.
     pub const MAX: usize = 2_000;
 
-    /// Validates the entries and returns them as they are stored. `@name` is a network group if
-    /// `is_group` knows the name, and otherwise a domain, like `*@name`.
+    /// Validates the entries and returns them in their stored form. `@name` is a network group if
+    /// `is_group` accepts the name. Otherwise it is a domain, as is `*@name`.
     ///
-    /// The error is the list's field name and a message that names the entry that could never match.
+    /// An entry that could never match a sender is an error. The error holds the field name of the
+    /// list and a message that names the entry.
     pub fn normalize(
         self,
         is_group: impl Fn(&str) -> bool,
@@ -115,12 +116,14 @@ impl SenderList {
 /// Returns an address, domain or network as it is stored, or `None` if it could never match.
 fn valid_entry(entry: &str) -> Option<&str> {
     let entry = match entry.strip_prefix("*@").or_else(|| entry.strip_prefix('@')) {
-        // Without a dot this is probably the misspelled name of a network group.
+        // A name without a dot is rejected, because it is probably a misspelled network group
+        // rather than a domain.
         Some(domain) if !domain.contains('.') || domain.contains('@') => return None,
         domain => domain.unwrap_or(entry),
     };
     if let Ok(all) = parse_networks(entry) {
-        // IPv4 clients are never compared as IPv4-mapped IPv6 addresses.
+        // IPv4-mapped IPv6 networks are rejected, because IPv4 clients are compared in IPv4 form
+        // and would never match them.
         let is_canonical = all.iter().all(|net| net.addr().to_canonical() == net.addr());
         return (is_canonical && !all.is_empty()).then_some(entry);
     }
@@ -139,7 +142,8 @@ fn valid_entry(entry: &str) -> Option<&str> {
 
 fn is_top_level_domain(label: &str) -> bool {
     const SPECIAL_USE: [&str; 6] = ["example", "internal", "invalid", "local", "localhost", "test"];
-    // The public suffix list has some countries only with their second level, such as `co.za`.
+    // The lookup prepends `co.`, because the public suffix list has some country codes only with a
+    // second level, such as `co.za`.
     SPECIAL_USE.contains(&label)
         || psl::suffix(format!("co.{label}").as_bytes()).is_some_and(|suffix| suffix.is_known())
 }
@@ -152,11 +156,12 @@ fn comparable(text: &str) -> String {
     format!("{local}{}", ascii.as_deref().unwrap_or(host))
 }
 
-/// Both arguments are in the form that [`comparable`] returns.
+/// Returns whether a list entry, which is an address or a domain, matches the address. Both
+/// arguments must be in the form that [`comparable`] returns.
 fn covers(entry: &str, address: &str) -> bool {
     match entry.contains('@') {
         true => address == entry,
-        // An empty entry results from a network group without networks.
+        // A network group without networks expands to an empty entry, which matches nothing.
         false if entry.is_empty() => false,
         false => address.rsplit_once('@').is_some_and(|(_, host)| is_within_domain(host, entry)),
     }

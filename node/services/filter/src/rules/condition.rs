@@ -194,7 +194,8 @@ impl Condition {
             return format!("size :over {}K", self.text.trim().parse::<u32>().unwrap_or(u32::MAX));
         }
         let text = &match self.how {
-            // Only `*` and `?` are special in the forms, but `:matches` also has an escape character.
+            // Backslashes are doubled, because they are literal in the web UI's patterns but are
+            // the escape character in `:matches`.
             MatchType::Matches => self.text.trim().replace('\\', "\\\\"),
             _ => self.text.trim().to_owned(),
         };

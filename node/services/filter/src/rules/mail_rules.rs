@@ -110,9 +110,9 @@ impl MailRule {
         file: Option<AttachmentKind>,
     ) -> bool {
         let mut all = self.conditions.iter();
-        // A lenient rule needs all users concerned to be in the group, and a strict rule needs only
-        // one. An additional recipient therefore neither evades a restriction nor shares an
-        // exemption.
+        // A lenient rule favours the message, and its `group` condition matches only if all users
+        // concerned are in the group. For any other rule, one member is enough. Adding a recipient
+        // therefore neither evades a restriction nor extends an exemption to that recipient.
         let is_lenient = match self.decision {
             Decision::Accept => true,
             Decision::Score => file.is_some() || self.points < 0,
@@ -133,8 +133,9 @@ impl MailRule {
     }
 }
 
-/// For each group that a rule names and that contains at least one of the users concerned, whether
-/// it contains all of them.
+/// The groups that the rules name and that contain at least one of the users concerned (the
+/// recipients, or the sender of outbound mail). The value is true if the group contains all of
+/// these users.
 type GroupMatches = HashMap<String, bool>;
 
 /// The rules for one message, with all directory lookups already resolved.

@@ -252,7 +252,8 @@ impl SieveScript {
             result.actions.retain(|action| !matches!(action, SieveAction::Vacation { .. }));
         }
         if !result.actions.iter().any(|action| matches!(action, SieveAction::Vacation { .. })) {
-            // No reply was sent, so the sender's next message may still receive one.
+            // No automatic reply is sent, so the vacation tracking ids (prefix `_v`) are dropped.
+            // The sender's next message can then still receive a reply.
             result.duplicate_ids.retain(|(id, _)| !id.starts_with("_v"));
         }
         Ok(result)

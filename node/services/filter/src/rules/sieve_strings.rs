@@ -8,9 +8,10 @@
 
 /// A rewritten script is at most this many times as long as the original.
 pub(super) const MAX_GROWTH: usize = 5;
-/// A variable that cannot be set. It expands to nothing and so separates `$` from `{`.
+/// A reference to a variable that cannot be set and therefore expands to nothing. It is inserted
+/// between `$` and `{` to keep a literal `${` from being expanded.
 const EMPTY: &str = "${-}";
-/// A backslash that does not affect the character after it.
+/// A backslash written as an encoded character, so that it does not escape the next character.
 const BACKSLASH: &str = "${hex:5c}";
 
 /// The extensions required so far that give `${…}` a meaning.

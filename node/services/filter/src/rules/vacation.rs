@@ -62,7 +62,8 @@ pub(super) fn sanitize_reply(message: &[u8]) -> Option<Vec<u8>> {
         writer = match (*name, value.trim()) {
             ("MIME-Version", "") => writer.field(name, "1.0"),
             (_, "") => writer,
-            // An ASCII value may already contain encoded words.
+            // An ASCII value is copied unchanged, because it may already contain RFC 2047 encoded
+            // words.
             (_, value) if value.is_ascii() => writer.field(name, value),
             ("Subject", value) => writer.text_field(name, value),
             (_, value) => writer.field(name, &encode_value(value)),

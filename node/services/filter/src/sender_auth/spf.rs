@@ -26,7 +26,7 @@ const MAX_HOSTS: usize = 10;
 /// Maximum length of a domain name.
 const MAX_NAME: usize = 253;
 
-/// The records that a lookup returns. An error is the result of the whole check.
+/// The records that a lookup returns. An error ends the SPF check and becomes its result.
 type LookupResult<T> = Result<Vec<T>, AuthResult>;
 
 /// The DNS lookups that SPF needs. A name that does not exist yields no records.

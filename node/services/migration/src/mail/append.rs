@@ -35,9 +35,9 @@ struct PreparedMessage<'a> {
 /// Determines the outcome of appends that have an intent but no recorded outcome.
 pub(crate) async fn recover(run: &MigrationRun, ledger: &mut Ledger) -> Result<(), RunError> {
     for (request, intent) in ledger.intents.clone() {
-        // The store executes only one request per id. This no-op therefore either receives the
-        // response to the original append, or ensures that an append that is still in flight is not
-        // executed.
+        // A no-op request is sent with the id of the original append. The store executes only one
+        // request per id, so it either returns the response to the append, or executes the no-op,
+        // which prevents an append that is still in flight from being executed.
         let (mailbox, folder) = (run.target.mailbox, FolderId(intent.from.0));
         let (uids, change, flags) = (UidSet::default(), FlagChange::Add, Flags::default());
         let no_op =

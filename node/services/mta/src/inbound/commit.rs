@@ -193,8 +193,9 @@ impl Mta {
         plan.local().into_iter().map(place).collect()
     }
 
-    /// Removes the cause for which a store refused a delivery to the mailboxes in `local`. An error
-    /// is the reply for a refusal that a retry cannot overcome.
+    /// Prepares another attempt after a store has refused delivery to the mailboxes in `local`, for
+    /// example by creating missing mailboxes. If a retry cannot succeed, the error is the reply for
+    /// the client.
     async fn prepare_retry(
         &self,
         stores: &Stores,
@@ -226,7 +227,8 @@ impl Mta {
         envelope: &mut Envelope,
         plan: &mut DeliveryPlan,
     ) -> Result<(), Reply> {
-        // The leader of a spool may run a release that rejects long local parts.
+        // During an upgrade, the spool may be processed by a node whose release rejects long local
+        // parts, so such a message is deferred.
         let long = |r: &RelayRecipient| {
             r.address.rsplit_once('@').is_some_and(|(local, _)| local.len() > LEGACY_MAX_LOCAL_PART)
         };
@@ -240,8 +242,8 @@ impl Mta {
         Ok(())
     }
 
-    /// Returns the reply for a message that `store` has accepted, which depends on whether the
-    /// other stores involved are reachable.
+    /// Returns the reply for a message that `store` has accepted. The reply says that the message
+    /// is queued if a recipient's mailbox is in another store that is unreachable.
     fn acceptance_reply(&self, plan: &DeliveryPlan, store: GroupId) -> Reply {
         let mut others = plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox));
         match others.any(|other| other != store && !self.stores.is_reachable(other)) {
@@ -257,7 +259,8 @@ impl Mta {
             plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox)).collect();
         let one = targets.first().copied().filter(|_| targets.len() == 1);
         let (mut led, mut all) = (self.stores.led_stores(), self.stores.all());
-        // A retired store may be removed at any time, together with its archive.
+        // A retired store is used only if it holds a recipient's mailbox, because it may be removed
+        // at any time, together with its archive.
         for retired in self.directory.stores().into_iter().filter(|store| store.retired) {
             let stays = |store: &GroupId| store.0 != retired.id.0 || targets.contains(store);
             led.retain(stays);
@@ -281,7 +284,8 @@ impl Mta {
     fn plan_for_store(&self, plan: &DeliveryPlan, store: GroupId) -> Option<DeliveryPlan> {
         let mut store_plan = DeliveryPlan { local: BTreeMap::new(), ..plan.clone() };
         for (mailbox, rcpt) in &plan.local {
-            // Sieve scripts run when the queue delivers the message.
+            // Meeting messages and mail for users with Sieve scripts go through the spool, because
+            // only the queue updates calendars and runs scripts.
             let at_once = !plan.is_meeting && !has_rules(&self.directory, AccountId(mailbox.0));
             if at_once
                 && self.stores.store_of(*mailbox) == store

@@ -69,8 +69,8 @@ impl DeliveryPlan {
                     continue;
                 }
                 match target {
-                    // A success DSN is required, and the queue delivers the message and issues the
-                    // DSN atomically.
+                    // A recipient with NOTIFY=SUCCESS goes through the spool, because the queue
+                    // issues the success DSN together with the delivery result.
                     DeliveryTarget::Mailbox(_)
                         if alone && recipient.notify & NOTIFY_SUCCESS != 0 =>
                     {

@@ -110,7 +110,7 @@ impl Mta {
         self.auto_train(&log_id(mail.delivery), &result, transaction, &message).await;
         transaction.message = [result.fields.as_bytes(), &message].concat();
         let rejection = rejection(&result);
-        // If the scanner was unavailable, there is no verdict yet.
+        // A message that is deferred because no scanner was available has no verdict to record.
         let is_decided = rejection.is_none() || result.verdict.action == FilterAction::Reject;
         mail.verdict = is_decided.then_some(result.verdict);
         rejection.map_or(Ok(()), Err)
@@ -171,7 +171,8 @@ impl Mta {
         let check = self.inbound_check(peer, origin, transaction, message).await;
         let check = check.map_err(|_| Reply::ConfigurationError)?;
         let message = message.clone();
-        // The message is tokenised separately for each domain.
+        // The size is multiplied by the number of recipient domains, because the message is
+        // tokenised once for each domain.
         if message.len().saturating_mul(check.domains.len()) <= MAX_INLINE_BYTES {
             return Ok(Some(check.run(message).await));
         }
@@ -294,7 +295,8 @@ impl Mta {
     fn original_client(&self, peer: &Peer, message: &[u8]) -> Option<(IpAddr, String)> {
         if self.is_trusted_relay(peer.address) {
             let header = Header::parse(message);
-            // A gateway may pass a message to itself, so the first untrusted address counts.
+            // A gateway may add several Received fields of its own, so internal and trusted
+            // addresses are skipped until the first untrusted one.
             for field in header.all("Received").take(MAX_TRUSTED_HOPS) {
                 let (address, helo) = received::parse_client(&header.text(&field))?;
                 if !is_internal(address) && !self.is_trusted_relay(address) {
@@ -340,9 +342,11 @@ impl Mta {
     }
 }
 
-/// Inserts the empty line after the header if it is missing. Otherwise adding or removing a field
-/// could turn lines that the filter took for body text into header fields that it never checked,
-/// including those by which this server marks mail of its own users.
+/// Inserts the empty line after the header if it is missing.
+///
+/// Without that line, adding or removing a field could turn lines that the filter treated as body
+/// text into unchecked header fields. A sender could then forge the fields with which this server
+/// marks mail from its own users.
 fn terminate_header(message: &mut Vec<u8>) {
     let header = Header::parse(message);
     let end = header.bytes().len();

@@ -17,7 +17,7 @@ impl Mta {
         let mut external = 0;
         for text in to {
             let Some(address) = parse_remote(text) else { continue };
-            // An unknown recipient causes a bounce later.
+            // An unknown recipient does not block the invitation. It causes a bounce at delivery.
             let Ok(mut targets) = self.targets(true, &address) else { continue };
             self.apply_restrictions(SenderKind::User(account.id), &address, &mut targets)
                 .map_err(|reply| format!("{text}: {}", reply.parts().2))?;

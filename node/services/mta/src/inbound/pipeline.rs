@@ -53,7 +53,8 @@ impl Mta {
         let Some((user, fingerprint)) = mail.user.zip(mail.fingerprint) else { return Ok(()) };
         let recipients = mail.external.len() as u64;
         let result = self.outbound_limiter.count(user.account, recipients, fingerprint).await;
-        // Message tracking must not attribute this rejection to the filter.
+        // The verdict is cleared on a rejection, so that message tracking does not attribute the
+        // rejection to the filter.
         result.inspect_err(|_| mail.verdict = None)
     }
 

@@ -105,8 +105,8 @@ impl Mta {
         }
         let (mut notify, original) = (rcpt.parameters.notify, rcpt.parameters.original);
         if limited {
-            // To issue a success DSN, the queue would resolve the address again without the
-            // restrictions.
+            // The success DSN is dropped if restrictions removed any targets. To issue it, the
+            // queue would resolve the address again, this time without the restrictions.
             notify &= !NOTIFY_SUCCESS;
         }
         Ok(Recipient { address, original, notify, targets })
@@ -128,8 +128,8 @@ impl Mta {
         address: &Address,
     ) -> Result<Vec<DeliveryTarget>, Reply> {
         if address.is_quoted() {
-            // No account has a quoted name, and `"a@b"@local` must never be reinterpreted as
-            // another address.
+            // A quoted local part is not resolved in the directory: no account has such a name, and
+            // `"a@b"@local` must never be reinterpreted as another address.
             return match (is_local(&self.directory, address.domain()), may_relay) {
                 (true, _) => Err(Reply::NoSuchMailbox),
                 (false, true) => Ok(vec![DeliveryTarget::Remote(address.to_string())]),
@@ -158,7 +158,8 @@ impl Mta {
             && self.stores.level() >= Request::OBJECTS_LEVEL
             && is_room(&self.directory, &address.to_string())
         {
-            // The room has no manager, but it still replies to invitations.
+            // A room without a manager has no mailbox to deliver to. The message is spooled for the
+            // room's address, so that the room still replies to invitations.
             targets.push(DeliveryTarget::Remote(address.to_string()));
         }
         if targets.is_empty() && name::is_role(address.local()) {
@@ -190,7 +191,8 @@ impl Mta {
     async fn check_quota(&self, account: AccountId, size: u64) -> Result<(), Reply> {
         let mailbox = MailboxId(account.0);
         if !self.stores.is_reachable(self.stores.store_of(mailbox)) {
-            // The message will wait in the spool, and the quota is checked at delivery.
+            // The recipient is accepted while its store is unreachable. The message waits in the
+            // spool, and the quota is checked at delivery.
             return Ok(());
         }
         let configured = mailbox_quota(&self.directory, account);

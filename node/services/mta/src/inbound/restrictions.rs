@@ -35,8 +35,9 @@ impl SenderKind {
 
 impl Mta {
     /// Removes the targets that the sender may not reach and returns whether any were removed.
-    /// Rejects the recipient if no target remains, or if the sender would not learn who is left
-    /// out.
+    /// Rejects the recipient if no target remains. Also rejects it if the sender is limited to its
+    /// own domain and the removed targets were more than copies, because they would otherwise be
+    /// left out silently.
     pub(super) fn apply_restrictions(
         &self,
         sender: SenderKind,
@@ -53,8 +54,8 @@ impl Mta {
         if name::is_role(address.local()) {
             return Ok(false);
         }
-        // If the owner of the address receives the mail, the removed targets would only have
-        // received copies.
+        // If the user who owns the address remains a target, the removed targets would only have
+        // received copies, so the recipient need not be rejected.
         let text = address.to_string();
         let owns_address = |target: &DeliveryTarget| match target {
             DeliveryTarget::Mailbox(account) => self.directory.is_address_of(*account, &text),
@@ -91,8 +92,8 @@ impl Mta {
         self.directory.account(account).is_some_and(|account| account.user().is_none())
     }
 
-    /// Reduces the targets of a restricted list to the user who has the same address, or to that
-    /// user's forwarding targets.
+    /// Removes the targets of the restricted recipient `closed`. If it is a list that shares its
+    /// address with a user, that user or the user's forwarding targets remain.
     fn retain_address_owner(
         &self,
         closed: AccountId,
@@ -110,8 +111,9 @@ impl Mta {
         });
     }
 
-    /// Applies the restrictions for the null sender. Reports may reach users, and lists that
-    /// members can send as. Any other restricted list has sent nothing that could cause a report.
+    /// Applies the restrictions for the null sender. DSNs and other reports may reach users, and
+    /// lists whose members can send as the list. They may not reach any other restricted list,
+    /// because its address is never the sender of a message.
     fn restrict_null_sender(
         &self,
         address: &Address,

@@ -18,7 +18,8 @@ use crate::{
     transaction::{Recipient, Transaction},
 };
 
-/// Below this level, nodes do not know that `Delivered-To` applies to only some of the mailboxes.
+/// The cluster level from which all nodes support a `Delivered-To` value that applies to only some
+/// of a message's mailboxes.
 const MIN_LEVEL_DELIVERED_TO: u32 = 7;
 /// How often a message may have passed through this cluster and still be sent out again by an alias
 /// or a forward. One return occurs when a remote recipient sends it back. More indicate a loop.
@@ -37,7 +38,8 @@ impl Mta {
         mail.plan = self.plan(transaction);
         self.assign_delivered_to(&mut mail.plan);
         mail.delivery = match mail.submission {
-            // The store deduplicates submissions itself.
+            // A random id is sufficient for a submission, because the store deduplicates
+            // submissions by other means.
             Some(_) => DeliveryId(self.env.random.u128()),
             None => self.delivery_id(&mail.plan, transaction),
         };
@@ -55,8 +57,9 @@ impl Mta {
         DeliveryPlan::from_transaction(transaction, |account, given| {
             let address = self.directory.old_server_address(account)?;
             let is_own = self.directory.is_address_of(account, &given.to_string());
-            // Mail for a group may return once, when a user on the old server forwards it to a
-            // local group.
+            // Mail for the user's own address goes to the old server only on its first pass through
+            // this cluster. Mail for a group may pass once more, because a user on the old server
+            // may have forwarded it to that group.
             (*returns < if is_own { 1 } else { MAX_RETURNS }).then_some(address)
         })
     }

@@ -63,8 +63,8 @@ impl Mta {
         if author.user().is_none() || self.stores.level() < Request::OBJECTS_LEVEL {
             return None;
         }
-        // This address appears in the queue and in message tracking, and must differ from the
-        // author's address as a recipient.
+        // This address appears in the queue and in message tracking. The prefix keeps it distinct
+        // from the author's own address, which may also be a recipient.
         let address = format!("Sent/{}", self.directory.address_of(author)?);
         let original = Some(author.id.0.to_string());
         Some(RelayRecipient { address, original, notify: FLAG_MAILBOX | FLAG_SENT_COPY })

@@ -51,8 +51,9 @@ impl Mta {
                 self.cache_callout(&text, now, false);
                 Err(Reply::NoSuchMailbox)
             }
-            // A recipient that was verified earlier is assumed to still exist, and a backup MX
-            // exists precisely for such an outage.
+            // While the other server is unavailable, a recipient is accepted if an earlier callout
+            // verified it. A backup MX accepts all recipients, because its purpose is to queue mail
+            // during such an outage.
             CalloutResult::Unavailable(_)
                 if cached.is_some_and(|(_, exists)| exists) || self.is_backup_mx(domain.id) =>
             {

@@ -81,8 +81,8 @@ impl Mta {
                 "a rule of your administrator does not let you send mail from this network";
             return Err(SubmissionError::Forbidden(reason.to_owned()));
         }
-        // The message would otherwise be cancelled at its release time, after the user was told
-        // that it will be sent.
+        // A locked account may not schedule a message. The message would be cancelled at its
+        // release time, after the user was told that it would be sent.
         if options.hold_until.is_some() && is_locked(&self.directory, account.id) {
             return Err(to_submit_error(&Reply::SendingLocked.into()));
         }

@@ -21,7 +21,8 @@ pub fn wrap_long_lines(message: Vec<u8>) -> Vec<u8> {
     let mut writer = LineWrapper { message: &message, edits: Vec::new(), parts: 0 };
     writer.part(&structure.root, true);
     if writer.parts >= MessageStructure::MAX_PARTS {
-        // The parser reached its limit, so the last part may really be several parts.
+        // The parser reached its part limit, so what it reports as the last part may be several
+        // parts. Re-encoding could corrupt them, so the message is left unchanged.
         return message;
     }
     let mut out = Vec::with_capacity(message.len() + message.len() / 8);

@@ -49,7 +49,8 @@ pub(super) fn read<'a>(
     sender: Option<&str>,
 ) -> Result<Originators<'a>, Rejection> {
     let read = |field: Field<'a>| {
-        // Clients differ in how they interpret raw bytes in a legacy charset.
+        // A field that is not valid UTF-8 is rewritten, because clients differ in how they
+        // interpret raw bytes in a legacy charset.
         let is_utf8 = std::str::from_utf8(field.value).is_ok();
         Ok((field, claim(field.name, &header.text(&field), is_utf8, sender)?))
     };
@@ -57,7 +58,8 @@ pub(super) fn read<'a>(
     let newest = header
         .fields()
         .skip_while(|field| !is_resent(field.name))
-        // Each hop adds a Received field above the Resent fields that it received.
+        // The newest Resent fields end at the next Received field, because each hop adds its
+        // Received field above the fields that it received.
         .take_while(|field| !field.is("Received"))
         .filter(|field| is_one(RESENT_FIELDS, field));
     let mut claims: Vec<_> = newest.map(read).collect::<Result<_, Rejection>>()?;

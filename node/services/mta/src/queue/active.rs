@@ -30,8 +30,8 @@ use crate::{
     tracking::{EventKind, TrackingEvent},
 };
 
-/// How long an entry is leased for sending. The lease is longer than the timeout for a next hop's
-/// final reply, and it is renewed early enough that this much time always remains.
+/// How long an entry is leased for sending. The lease is renewed early enough that the remaining
+/// time always exceeds the timeout for a next hop's final reply.
 pub(super) const LEASE_DURATION: Duration = Duration::from_secs(15 * 60);
 const LEASE_RENEW_INTERVAL: Duration = Duration::from_secs(4 * 60);
 
@@ -214,7 +214,8 @@ impl<'a> ActiveEntry<'a> {
             tracing::debug!(target: "debug", id = self.entry.id.0, given = ?released, "a queued message was given back");
         }
         drop(progress);
-        // An immediate retry would fail for the same reason.
+        // The task waits before it ends, because an immediate retry of the untried recipients would
+        // fail for the same reason.
         tokio::select! {
             _ = self.context.wait_before_retry() => {}
             () = self.context.stop.cancelled() => {}
@@ -238,8 +239,8 @@ impl<'a> ActiveEntry<'a> {
         }
     }
 
-    /// Returns the expiry of a lease that starts at `now`. It never equals the acceptance time,
-    /// because that value means that the entry is due immediately.
+    /// Returns the expiry of a lease that starts at `now`. The expiry is stored as the entry's due
+    /// time, so it must differ from the acceptance time, which marks an entry as due immediately.
     fn lease_expiry(&self, now: Timestamp) -> Timestamp {
         let until = now.after(LEASE_DURATION);
         if until == self.entry.accepted { until.after(Duration::from_millis(1)) } else { until }
@@ -259,7 +260,8 @@ impl<'a> ActiveEntry<'a> {
         let local = self.context.stores.store(self.store);
         let alone = local.is_some_and(|store| store.group().members().voters.len() < 2);
         if !alone && self.leased_until().is_none() && !self.context.is_leader(self.store) {
-            // Nothing has left this node, and the current leader repeats the whole delivery.
+            // This node has lost the leadership and has sent nothing to another server. The results
+            // are discarded, because the current leader repeats the whole delivery.
             return;
         }
         self.log(results);

@@ -144,7 +144,8 @@ pub(super) struct SmtpClient {
     pub(super) plaintext_fallback: bool,
     /// The next hop has stopped accepting data.
     write_failed: bool,
-    /// Cancels every wait except the one for the reply to the end of data.
+    /// Aborts any wait in the session when it is cancelled, except the wait for the reply to the
+    /// final dot.
     stop: CancellationToken,
     /// Receives the session transcript, if one was requested.
     transcript: Option<Transcript>,

@@ -26,7 +26,8 @@ impl ClockSkewTracker {
     pub(super) fn is_unclaimed(&mut self, id: EntryId, due: Timestamp, now: Duration) -> bool {
         if self.seen.len() >= MAX_TRACKED && now.saturating_sub(self.last_pruned) >= LEASE_DURATION
         {
-            // Entries that have long been unclaimed and have not reappeared have left the spool.
+            // Entries first seen more than two lease periods ago are dropped to make room, on the
+            // assumption that they have left the spool.
             self.seen.retain(|_, (_, since)| now.saturating_sub(*since) < 2 * LEASE_DURATION);
             self.last_pruned = now;
         }

@@ -110,8 +110,8 @@ impl DaneResolver {
             return cached.dns.clone();
         }
         let dns = self.resolver(server)?;
-        // The root zone is signed, so a server that returns no signature for it returns none at
-        // all.
+        // The root zone is known to be signed, so querying it shows whether the name server returns
+        // DNSSEC signatures at all.
         let root = timeout(DNS_TIMEOUT, lookup_secure(&dns, ".", RecordType::DNSKEY)).await;
         let dns = matches!(root, Ok(Ok(Some(_)))).then_some(dns);
         if dns.is_none() {
@@ -142,7 +142,8 @@ impl DaneResolver {
 
 /// Returns whether both the domain's MX records and the host's address records are signed.
 async fn is_signed(dns: &TokioResolver, domain: &str, host: &str) -> bool {
-    // An attacker could have substituted another host in an unsigned MX record.
+    // DANE does not apply if the MX record is unsigned, because an attacker could have substituted
+    // another host in it.
     if !matches!(lookup_secure(dns, domain, RecordType::MX).await, Ok(Some(_))) && domain != host {
         return false;
     }

@@ -249,7 +249,8 @@ impl QueueContext {
                 UpdateResult::Rejected(reason) => return skip(&reason),
             }
         }
-        // Repeated conflicts do not delay the message itself.
+        // After repeated conflicts the calendar update is skipped, so that it does not delay
+        // delivery of the message.
         skip("Others change the same event all the time.")
     }
 

@@ -35,8 +35,7 @@ use crate::{
 /// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
 /// Above this size the field is omitted.
 const MAX_COPY_BYTES: usize = 256 << 20;
-/// The cluster level from which all nodes derive the id of a forwarded message with the original's
-/// log id.
+/// The cluster level from which a forwarded message keeps the log id of the original.
 const MIN_LEVEL_SHARED_LOG_ID: u32 = 7;
 /// The timeout for a request to another store. It can be short because the entry is retried soon.
 pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -232,7 +231,8 @@ impl QueueContext {
         let mut route =
             LocalRoute { state, mailboxes, relay, delegates, delegate_error: None, note: None };
         for target in resolution.targets {
-            // The local mailboxes may already have been determined at acceptance.
+            // With `FLAG_MAILBOX`, local delivery was chosen at acceptance, so the mail is not
+            // redirected to the old server of a migration.
             let target = if recipient.notify & FLAG_MAILBOX == 0 {
                 self.redirect_if_unmigrated(target)
             } else {
@@ -277,7 +277,8 @@ impl QueueContext {
     fn forward_id(&self, delivery: DeliveryId, address: &str) -> DeliveryId {
         let whole = derive_id(&format!("{:032x} {address}", delivery.0));
         if self.stores.level() < MIN_LEVEL_SHARED_LOG_ID {
-            // Another node may attempt the same forward with an older release.
+            // A node with an older release may retry this forward. The id is derived as that
+            // release derives it, so that the retry is recognised as a duplicate.
             return whole;
         }
         const LOW: u128 = u64::MAX as u128;

@@ -103,8 +103,8 @@ impl<'a> Candidates<'a> {
 }
 
 impl QueueContext {
-    /// Returns the usable addresses of a host. Loopback is excluded as this node itself, unless a
-    /// test sends to a port other than 25. An error is temporary.
+    /// Returns the usable addresses of a host. Loopback addresses are excluded because they lead
+    /// back to this node, unless the port is not 25, as in tests. An error is a temporary failure.
     async fn addresses(&self, host: &str, port: Option<u16>) -> Result<Vec<SocketAddr>, String> {
         let default_port =
             || u16::try_from(self.directory.integer(key::SMTP_REMOTE_PORT)).unwrap_or(25);

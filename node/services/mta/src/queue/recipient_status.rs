@@ -55,8 +55,9 @@ impl RecipientStatuses {
     }
 
     /// Starts a session and makes deferred recipients eligible again. Returns the pending
-    /// recipients and the number of leading ones that a host has already accepted. Those come
-    /// first, so that invalid recipients cannot abort their transaction again.
+    /// recipients, and how many at the start of that list were accepted in an earlier session that
+    /// was cut off. These are sent first, so that invalid recipients cannot abort their transaction
+    /// again.
     pub(super) fn begin_session(&mut self) -> (Vec<usize>, usize) {
         for status in &mut self.0 {
             if let RecipientStatus::Pending(state @ RcptState::Deferred, _) = status {

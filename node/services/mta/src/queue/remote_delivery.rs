@@ -122,8 +122,8 @@ impl<'a> Attempt<'a> {
     }
 
     fn record_connect_error(&mut self, candidate: &Candidate, error: &ClientError) {
-        // The host is reachable, and messages that have been tried before may still get through in
-        // plaintext.
+        // A failed handshake still counts as reaching the host. The domain must not be marked dead,
+        // because messages that are being retried may get through in plaintext.
         self.reached |= matches!(error, ClientError::Handshake(_));
         let rank = FailureRank::from_error(error);
         self.tried += usize::from(rank > FailureRank::NoRoute);
@@ -224,8 +224,8 @@ impl QueueContext {
                         statuses.progress() > progress && statuses.any_awaiting_reply();
                     attempt.record_session(candidate, result, is_resumable);
                 }
-                // This host is a backup MX, and the preferred hosts do not accept the message at
-                // the moment.
+                // The MX list has led back to this host, which is therefore a backup MX. The
+                // preferred hosts have not accepted the message, so it stays in the queue.
                 Err(ClientError::Loop)
                     if attempt.hosts.first().is_none_or(|best| **best != *host) =>
                 {

@@ -196,12 +196,14 @@ impl QueueContext {
         self.execute_actions(incoming, &primary, default_folder, &folders, result).await
     }
 
-    /// Whether a colleague of the users in `domain` submitted the message. The evidence is what this
-    /// server recorded on acceptance, and the envelope sender, to which an automatic reply goes.
+    /// Returns whether the message is internal for the users in `domain`. The header must show that
+    /// it was submitted locally, and the envelope sender, to which an automatic reply goes, must be
+    /// in a local domain of the same organisation.
     fn is_internal(&self, incoming: &IncomingMessage<'_>, domain: DomainId) -> bool {
         let sender = incoming.entry.envelope.sender.rsplit_once('@');
         let origin = sender.and_then(|(_, host)| self.directory.domain_by_name(host));
-        // Companies that share a server are not each other's colleagues.
+        // With this setting, each domain is a separate organisation, so senders in other local
+        // domains are external.
         let are_separate = self.directory.flag(key::LDAP_OWN_DOMAIN_ONLY);
         origin.is_some_and(|origin| origin.id == domain || !are_separate)
             && is_locally_submitted(&Header::parse(&incoming.message.0))
@@ -347,7 +349,8 @@ impl QueueContext {
         let (name, purpose) = (wanted.name.clone(), FolderUse::None);
         match self.stores.request(Request::CreateFolder { mailbox, name, purpose }).await {
             Ok(Response::Folder(folder)) => Ok(DeliveryFolder::Folder(folder.id)),
-            // The name is invalid, or the folder was created concurrently.
+            // The name is invalid, or the folder was created concurrently. The folder is used if it
+            // exists by now, and the default folder otherwise.
             Ok(_) => {
                 let folders = self.folders(mailbox).await?;
                 let existing = find_folder(&folders, &wanted.name)

@@ -53,7 +53,8 @@ impl ActiveEntry<'_> {
             match self.context.request_until_answered(self.store, request).await {
                 // `NotFound` means that an administrator has removed the entry.
                 Some(Response::Done | Response::Refused(Refusal::NotFound)) | None => return,
-                // The sender's mailbox is being moved to another store.
+                // The sender's mailbox is being moved to another store, so the next DSN route is
+                // tried.
                 Some(Response::Refused(refusal)) if refusal.is_transient() => {}
                 Some(other) => {
                     tracing::error!(target: "error", id = self.entry.id.0, ?other, way = ?route, "the outcome of a delivery is refused");

@@ -155,7 +155,8 @@ impl ClientTransaction<'_> {
         let (responses, connection_error) = self.send_commands(commands).await;
         let to_recipients = match responses.split_first() {
             Some((mail, _)) if !mail.is_positive() => {
-                // MAIL would be rejected for the remaining recipients as well.
+                // The next hop rejected MAIL and would do so in every further transaction, so its
+                // reply applies to the remaining recipients as well.
                 let all: Vec<usize> =
                     batch.iter().copied().chain(self.remaining.drain(..)).collect();
                 self.apply_response(&all, mail);
@@ -173,7 +174,8 @@ impl ClientTransaction<'_> {
             self.statuses.mark_accepted(*at);
         }
         for (at, response) in rcpt_responses().filter(|(_, response)| !response.is_positive()) {
-            // The transaction has too many recipients (RFC 5321 §4.5.3.1.10).
+            // A 452 reply means that the transaction has too many recipients (RFC 5321
+            // §4.5.3.1.10), so this recipient is left for the next transaction.
             if response.code == 452 && !accepted.is_empty() {
                 self.remaining.push_back(at);
             } else {

@@ -64,7 +64,8 @@ impl<'a> FormerAddresses<'a> {
         }
         let (domain, retained) = (key.0, self.owners.get(&key).copied());
         let named = self.directory.entries_by_name(domain, &key.1);
-        // An alias with the user's own name only forwarded copies.
+        // An alias with the removed user's own name does not count as a new owner of the address,
+        // because it only forwarded copies of that user's mail.
         let is_taken = |entry: &posthouse_directory::AccountEntry| {
             retained.is_none() || !self.is_copy_alias(entry, address)
         };

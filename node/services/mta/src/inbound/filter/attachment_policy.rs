@@ -38,7 +38,7 @@ pub(super) struct AttachmentVerdict {
     pub(super) reasons: Vec<RuleHit>,
 }
 
-/// Returns whether the header allows for attachments.
+/// Returns false if the header shows that the message is a single text part and not a file.
 fn may_have_attachments(message: &[u8]) -> bool {
     let header = Header::parse(message);
     let plain = |field| {
@@ -164,7 +164,9 @@ impl Mta {
         let rules =
             ActiveMailRules::load(&self.directory, true, |group| is_in(group).then_some(true))?;
         let mut policy = self.attachment_policy(transaction);
-        // Devices have no queue, and they give their files names such as `log-host.example.com`.
+        // Devices such as printers are exempt from the check for executables. They have no queue to
+        // keep a rejected message, and their file names, such as `log-host.example.com`, can
+        // resemble those of executables.
         let is_device = user.is_none() && !self.is_trusted_relay(peer.address);
         let checks = !is_device && self.directory.flag(key::ATTACHMENTS_CHECK_SENT);
         policy.actions.retain(|kind, action| {

@@ -82,8 +82,8 @@ impl Invitation {
         let is_authenticated = authenticated_domain.is_some_and(|domain| {
             host == domain || host.strip_suffix(&domain).is_some_and(|rest| rest.ends_with('.'))
         });
-        // A user who resends a message is responsible only for the Resent fields, so From has not
-        // been verified.
+        // The From field of a resent message is not trusted, because submission verifies only its
+        // Resent fields.
         let is_resent = first("Resent-From").is_some() || first("Resent-Sender").is_some();
         let by_user = is_locally_submitted(header);
         let calendar = Calendar::parse(text.as_bytes()).map_err(|error| error.to_string())?;

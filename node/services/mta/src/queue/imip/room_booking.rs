@@ -105,7 +105,8 @@ impl ItipProcessor {
         let is_request = incoming.root().has_value("METHOD", "REQUEST");
         let merged = match self.merge(request.room, &incoming, stored.as_ref(), sender) {
             Ok(merged) => merged,
-            // The previous attempt may have ended before the managers received the message.
+            // The booking is already stored as pending, but the previous attempt may have ended
+            // before the room's managers received the message, so it is passed to them again.
             Err(IgnoreReason::Unchanged)
                 if stored.as_ref().is_some_and(|one| room.is_pending(one)) =>
             {
@@ -155,7 +156,8 @@ impl ItipProcessor {
         };
         let respond =
             |answer| apply_response(incoming, open, owner, answer).ok_or("There is no such date.");
-        // The conflict check uses the object that would be stored, whatever the message claims.
+        // Conflicts are checked for the meeting as it would be stored on acceptance. It is marked
+        // as busy even if the request claims that the time is free.
         let requested = booking::mark_busy(&respond(ParticipationStatus::Accepted)?);
         let requested = parse(&requested)?;
         let Some(others) = others else {
