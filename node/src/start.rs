@@ -51,8 +51,8 @@ pub(crate) async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<
     let env = Environment::real();
     let mut identity = NodeIdentity::open(&layout.links(), config.id, &config.host, &env)?;
     if replica_removal::is_marked_for_reset(&layout.domain()) && !identity.trust.joined {
-        // The directory must now be fetched from other nodes, even by the node that bootstrapped
-        // the cluster.
+        // The local directory is being reset, so it must be fetched from other nodes. Marking the
+        // node as joined ensures this even on the node that bootstrapped the cluster.
         identity.trust.joined = true;
         identity.trust.save(&layout.links())?;
     }
@@ -234,7 +234,7 @@ impl StoreLocator for DirectoryLocator {
 
     fn deleted_item_retention(&self, mailbox: MailboxId) -> posthouse_store::DeletedItemRetention {
         let owner = AccountId(mailbox.0);
-        // Nothing is erased under an unreadable retention policy.
+        // An unreadable retention policy counts as a hold, so that nothing is erased.
         let on_hold = posthouse_archive::MailboxHolds::for_account(&self.0, owner).any()
             || self.0.retention(owner).is_err();
         posthouse_store::DeletedItemRetention { days: self.0.recovery_days(owner), on_hold }

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use posthouse_http::{StaticFile, WebUi};
 use rust_embed::Embed;
 
-// The build script determines which of these applies.
+// The build script sets the `pages` cfg, which selects one of these two definitions of `Files`.
 #[cfg(pages = "checkout")]
 #[derive(Embed)]
 #[folder = "web/dist"]

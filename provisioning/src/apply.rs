@@ -222,7 +222,8 @@ impl<'a> DomainBuilder<'a> {
                 self.account(&alias.name, &alias.name, Vec::new(), AccountKind::Alias(info));
             self.add(account);
         }
-        // A joined directory becomes a source as part of the join.
+        // A directory that is joined with a machine account is not added here, because the join
+        // itself adds it as an account source.
         if let Some(directory) = answers.directory.as_ref().filter(|d| !d.creates_machine_account())
         {
             let spec = source_spec(directory, self.domain, &self.parts.auth);

@@ -160,8 +160,8 @@ fn check_clock() -> PreflightCheck {
             "",
         );
     }
-    // On an appliance, nobody can enable NTP by hand. It is already running there and only needs a
-    // reachable time server.
+    // The remedy depends on whether systemd-timesyncd is running. On an appliance, where nobody can
+    // enable NTP by hand, it is already running and only needs a reachable time server.
     let (found, remedy) = match timesyncd.exists() {
         true => (
             "no time server has answered yet",

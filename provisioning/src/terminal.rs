@@ -160,7 +160,8 @@ fn prompt_links(console: &mut dyn Console) -> Result<Vec<String>, SetupAbortedEr
     loop {
         let text = "Addresses (host:port) where other nodes reach this one (empty: found out)";
         let links = split_list(&prompt_with_default(console, text, "")?);
-        // The placeholder code is invalid, but only errors in the addresses are examined.
+        // The addresses are validated as part of a join with a placeholder invitation code. That
+        // code is invalid, so only the errors in the addresses are examined.
         let probe =
             Answers { join: Some(Password::default()), links: links.clone(), ..Answers::default() };
         match probe.problems().into_iter().find(|problem| problem.field.starts_with("links")) {

@@ -106,7 +106,7 @@ impl WebSetup {
         let mut done = self.done.subscribe();
         match done.wait_for(Option::is_some).await {
             Ok(host) => host.clone().unwrap_or_default(),
-            // The sender lives as long as `self`.
+            // This arm is unreachable, because the sender lives as long as `self`.
             Err(_) => std::future::pending().await,
         }
     }

@@ -13,12 +13,12 @@ use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(20);
-/// The interval at which DNS is checked for the successor keys.
+/// The interval at which DNS is checked for the records of the replacement keys.
 const DNS_CHECK_INTERVAL: Duration = Duration::from_secs(1_800);
-/// The age at which successor keys are generated.
+/// The age of the keys at which replacement keys are generated.
 const ROTATION_MONTHS: i32 = 12;
 
-/// Runs until `stop` is cancelled.
+/// Creates and rotates the keys until `stop` is cancelled.
 pub(super) async fn run(parts: NodeState, sender: Arc<QueueContext>, stop: CancellationToken) {
     let mut last_dns_check: Option<Duration> = None;
     let mut job = Job::every(CHECK_INTERVAL, &parts.env)
@@ -63,8 +63,8 @@ async fn create_missing_keys(parts: &NodeState) {
     }
 }
 
-/// Generates successors for old keys, and activates the successors once DNS publishes them, so that
-/// receivers can verify their signatures.
+/// Generates replacements for old DKIM keys. A replacement is activated only once it is published
+/// in DNS, so that receivers can verify its signatures.
 async fn rotate_keys<F: Future<Output = bool>>(
     parts: &NodeState,
     are_in_dns: impl Fn(String, DkimKeys) -> F,

@@ -14,7 +14,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(20);
 /// The ephemeral space in the directory that holds the lease for each polled server.
 const POLL_LEASE_SPACE: &str = "pickup";
 
-/// Runs until `stop` is cancelled.
+/// Polls the configured servers until `stop` is cancelled.
 pub(super) async fn run(parts: NodeState, mail: Arc<posthouse_mta::Mta>, stop: CancellationToken) {
     let mut job = Job::every(CHECK_INTERVAL, &parts.env).stop_between_runs(stop);
     while job.next_run().await {

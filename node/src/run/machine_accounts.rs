@@ -9,14 +9,15 @@ use posthouse_provisioning::NodeState;
 
 /// The delay before the first run, which finishes a password change that a crash interrupted.
 const INITIAL_DELAY: Duration = Duration::from_secs(2);
-/// The interval between runs, which bounds how long a new host name waits for its keys.
+/// The interval between maintenance runs. It bounds the delay before a new host name gets its
+/// Kerberos keys.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The delay between startup and the first doctor run, and between runs whose result could not be
-/// saved.
+/// The delay between startup and the first health check (`Membership::doctor`). It is also the
+/// delay before a check is repeated if its result could not be saved.
 const DOCTOR_DELAY: Duration = Duration::from_secs(60);
 
-/// Runs until the future is dropped.
+/// Maintains the machine accounts until the future is dropped.
 pub(super) async fn run(parts: NodeState) {
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
     let (mut delay, mut since_doctor) = (INITIAL_DELAY, Duration::ZERO);
@@ -24,7 +25,7 @@ pub(super) async fn run(parts: NodeState) {
     while job.next_run().await {
         since_doctor += delay;
         delay = MAINTENANCE_INTERVAL;
-        // Every node exports the metrics.
+        // The metrics are updated before the leadership check, because every node exports them.
         membership.update_metrics();
         if !Leadership::Elected.is_held(&parts.directory, parts.node) {
             continue;

@@ -17,7 +17,7 @@ use super::cluster::DirectoryMoveLedger;
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const PAGE_SIZE: usize = 1000;
 
-/// Runs until `stop` is cancelled.
+/// Provisions mailboxes until `stop` is cancelled.
 pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
     let mut updates = parts.directory.updates();
     let mut pending: HashSet<AccountId> = HashSet::new();
@@ -26,8 +26,9 @@ pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
         let now = parts.stores.led_stores();
         let before = std::mem::replace(&mut level, parts.stores.level());
         if before != level || now.iter().any(|store| !led.contains(store)) {
-            // The previous leader may not have provisioned all accounts, and an older release did
-            // not provision rooms.
+            // All accounts are checked when this node starts to lead a store or the cluster level
+            // changes. The previous leader may have left some unprovisioned, and an older release
+            // did not provision rooms.
             pending.extend(accounts_with_mailbox(&parts).iter().map(|account| account.id));
         }
         led = now;

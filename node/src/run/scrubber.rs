@@ -13,7 +13,7 @@ const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The rate limit of a scrub, which leaves disk bandwidth for other work.
 const SCRUB_BYTES_PER_SECOND: u64 = 8 << 20;
 
-/// Runs until the future is dropped.
+/// Scrubs and garbage-collects bodies until the future is dropped.
 pub(super) async fn run(parts: NodeState) {
     let mut job = Job::every(SCRUB_INTERVAL, &parts.env).start_after(INITIAL_DELAY);
     while job.next_run().await {

@@ -74,7 +74,8 @@ pub(super) async fn apply_answers_file(
             Err(error) => {
                 let problem = format!("The answers cannot be applied: {error:#}\n");
                 tracing::warn!(target: "warning", problem = problem.trim_end(), "offered answers");
-                // The error is ignored, because a full disk must not cause another attempt.
+                // A failure to write the error file is ignored, because a full disk must not cause
+                // another set-up attempt.
                 let _ =
                     write_file(&layout.data.join(ANSWERS_ERROR_FILE), problem.as_bytes(), false);
             }

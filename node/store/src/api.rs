@@ -26,7 +26,8 @@ pub struct SpoolId(pub u64);
 impl SpoolId {
     const BITS: u32 = 32;
 
-    /// Returns the id just below the first entry of a store's spool.
+    /// Returns the base from which a store allocates its spool ids. The store's first entry has the
+    /// next id.
     pub fn base(store: GroupId) -> Self {
         Self(store.0.saturating_sub(1) << Self::BITS)
     }
@@ -107,16 +108,16 @@ pub enum FolderUse {
     Junk,
     /// \Archive
     Archive,
-    /// A calendar of events. Requires level 10.
+    /// A calendar of events. Requires cluster level 10.
     Calendar,
-    /// A task list. Requires level 10.
+    /// A task list. Requires cluster level 10.
     Tasks,
-    /// An address book of contacts and contact groups. Requires level 10.
+    /// An address book of contacts and contact groups. Requires cluster level 10.
     Contacts,
-    /// A notebook. Requires level 10.
+    /// A notebook. Requires cluster level 10.
     Notes,
     /// A hidden folder of recoverable items. Only [`crate::ExportRequest`] returns such folders.
-    /// Requires level 12.
+    /// Requires cluster level 12.
     Recovery,
 }
 
@@ -315,9 +316,9 @@ impl SpoolEntry {
     pub const MAX_RETRY_DELAY: Duration = Duration::from_secs(5 * 3600);
 
     /// Returns whether delivery may be attempted now. An entry that has never been deferred is
-    /// always due, regardless of the clock of the node that accepted it. An entry that is further
-    /// away than [`Self::MAX_RETRY_DELAY`] is not reported as due, because another node may be
-    /// sending it.
+    /// always due, regardless of the clock of the node that accepted it. An entry whose due time is
+    /// more than [`Self::MAX_RETRY_DELAY`] ahead indicates clock skew, but is still not reported as
+    /// due, because another node may be sending it.
     pub fn is_due(&self, now: Timestamp) -> bool {
         self.due <= now || self.due == self.accepted
     }

@@ -107,7 +107,8 @@ pub struct ArchiveRow {
     pub at: Timestamp,
     /// The hash of the encoded record.
     pub link: BodyHash,
-    /// The encoded record. If it is `None`, it must be fetched with [`crate::Request::Body`].
+    /// The encoded record. If it is `None`, the caller must fetch the record with
+    /// [`crate::Request::Body`].
     pub bytes: Option<Bytes>,
     /// The hash of the message with the same number.
     pub message: Option<BodyHash>,

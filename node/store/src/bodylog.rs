@@ -99,8 +99,8 @@ struct LogFile {
 struct Index {
     bodies: HashMap<BodyHash, Location>,
     files: BTreeMap<u32, LogFile>,
-    /// The monotonic time at which each body was last staged, which starts its garbage collection
-    /// grace period.
+    /// The monotonic time at which each body was last staged, that is, stored ahead of the Raft
+    /// command that references it. The body's garbage collection grace period starts then.
     touched: HashMap<BodyHash, Duration>,
 }
 

@@ -12,8 +12,8 @@ pub(crate) const DEFAULT_MAIL_FOLDERS: [(&str, FolderUse); 6] = [
     ("Archive", FolderUse::Archive),
 ];
 
-/// The parent of all mail folders in a domain's public folder mailbox. It prevents any of them from
-/// being treated as that mailbox's INBOX or archive.
+/// The parent of all mail folders in a domain's public folder mailbox. Because of this parent, no
+/// public folder is mistaken for that mailbox's INBOX or archive folder.
 pub const PUBLIC_FOLDERS: &str = "Public";
 
 /// The special use, the last path segment and the display name of each default folder.

@@ -54,8 +54,8 @@ pub struct WithState<T> {
     pub state: ModSeq,
     /// The state of the folders, including their counters.
     pub folders_state: ModSeq,
-    /// False while older mail is still being assigned ids or indexed, so more results will follow.
-    /// Id assignment emits change events.
+    /// Whether the response covers all mail. It is false while older mail is still being assigned
+    /// ids or indexed, so more results will follow. The assignment of ids emits change events.
     pub complete: bool,
 }
 

@@ -90,8 +90,8 @@ pub(crate) struct FullTextIndexes {
     requested: Mutex<BTreeSet<MailboxId>>,
 }
 
-/// An index with its own connection to the store's database, so that long operations do not occupy
-/// the store's readers.
+/// An open index with a dedicated connection to the store's database, so that long index operations
+/// do not occupy the store's reader threads.
 type SharedIndex = Arc<Mutex<Option<(MailboxIndex, Connection)>>>;
 
 struct IndexSlot {
@@ -206,8 +206,8 @@ impl FullTextIndexes {
         let open = self.slot(mailbox, last_queried);
         let mut open = open.lock();
         let mut attempt = || {
-            // The index is put back only on success, because its in-memory state may be ahead of
-            // the file.
+            // The index is taken out of its slot and put back only on success. After a failure, its
+            // in-memory state may be ahead of the file, so it must be reopened.
             let (index, store) = match open.take() {
                 Some((index, store)) => (Some(index), store),
                 None => (None, self.open_store()?),

@@ -382,23 +382,24 @@ pub enum ExportResponse {
     Deliveries(Vec<DeliveryId>),
     /// The state and digest of each requested folder that exists, in request order.
     Digests(Vec<(FolderState, [u8; 32])>),
-    /// The unfinished incoming moves, each with its mailbox and source store. Requires level 6.
+    /// The unfinished incoming moves, each with its mailbox and source store. Requires cluster
+    /// level 6.
     Arrivals(Vec<(MoveId, MailboxId, GroupId)>),
-    /// Objects, including deleted ones, ordered by (modseq, id). Requires level 10.
+    /// Objects, including deleted ones, ordered by (modseq, id). Requires cluster level 10.
     Objects(Vec<ObjectRow>),
-    /// All properties of a folder. Requires level 10.
+    /// All properties of a folder. Requires cluster level 10.
     Properties(Vec<Property>),
-    /// Emails ordered by (modseq, UID). Requires level 11.
+    /// Emails ordered by (modseq, UID). Requires cluster level 11.
     Emails(Vec<MovedEmail>),
-    /// Change log entries in order. Requires level 11.
+    /// Change log entries in order. Requires cluster level 11.
     EmailEvents(Vec<EmailEvent>),
-    /// The mailbox-wide email state. Requires level 11.
+    /// The mailbox-wide email state. Requires cluster level 11.
     EmailsState(EmailsState),
-    /// The folders with the positions of their last emails. Requires level 11.
+    /// The folders with the positions of their last emails. Requires cluster level 11.
     LastEmails(Vec<(FolderId, SyncPosition)>),
-    /// Mailbox ids in ascending order. An empty list marks the end. Requires level 12.
+    /// Mailbox ids in ascending order. An empty list marks the end. Requires cluster level 12.
     Mailboxes(Vec<MailboxId>),
-    /// A chunk of the audit log. Requires level 12.
+    /// A chunk of the audit log. Requires cluster level 12.
     AuditLog {
         /// The rows in ascending order. An empty list marks the end.
         rows: Vec<crate::AuditLogRow>,

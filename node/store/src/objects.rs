@@ -153,15 +153,15 @@ pub enum ObjectSelector {
         to: i64,
     },
     /// The objects with these ids, at most [`ObjectSelector::MAX_KEYS`]. Ids that are not in the
-    /// folder are omitted. Requires level 11.
+    /// folder are omitted. Requires cluster level 11.
     Ids(Vec<ObjectId>),
     /// The tombstones of objects that were deleted or moved away after a modseq. A moved object
-    /// leaves a tombstone with a different id and the same `created`. Requires level 11.
+    /// leaves a tombstone with a different id and the same `created`. Requires cluster level 11.
     DeletedSince(ModSeq),
 }
 
-/// Returns the last path segment that a leaver's calendar or address book has in the transfer
-/// target.
+/// Returns the last path segment that a removed user's calendar or address book has in the mailbox
+/// to which it is transferred.
 pub fn transferred_slug(folder: u64) -> String {
     format!("of-{folder}")
 }

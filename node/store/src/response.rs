@@ -88,13 +88,14 @@ pub enum Response {
     },
     /// The request was refused, and nothing was changed.
     Refused(Refusal),
-    /// The state of an outgoing move. Requires level 2.
+    /// The state of an outgoing move. Requires cluster level 2.
     Departure(Departure),
-    /// Whether more work remains, in which case the caller repeats the request. Requires level 2.
+    /// Whether more work remains, in which case the caller repeats the request. Requires cluster
+    /// level 2.
     More(bool),
-    /// Data read for a mailbox move. Requires level 2.
+    /// Data read for a mailbox move. Requires cluster level 2.
     Exported(ExportResponse),
-    /// The flags of items. Requires level 7.
+    /// The flags of items. Requires cluster level 7.
     Flags {
         /// The items in ascending UID order.
         items: Vec<ItemFlags>,
@@ -103,22 +104,22 @@ pub enum Response {
         /// More items follow.
         more: bool,
     },
-    /// The UIDs in the requested order. Requires level 7.
+    /// The UIDs in the requested order. Requires cluster level 7.
     Sorted(Vec<Uid>),
     /// The messages with their thread depths, each before its replies. UID 0 stands for a missing
-    /// message that has several replies. Requires level 7.
+    /// message that has several replies. Requires cluster level 7.
     Threads(Vec<(Uid, u32)>),
-    /// The keywords, sorted. Requires level 7.
+    /// The keywords, sorted. Requires cluster level 7.
     Keywords(Vec<String>),
-    /// Object folders. Requires level 10.
+    /// Object folders. Requires cluster level 10.
     ObjectFolders(Vec<ObjectFolder>),
-    /// Objects, sorted by name. Requires level 10.
+    /// Objects, sorted by name. Requires cluster level 10.
     Objects {
         objects: Vec<Object>,
         /// More objects follow.
         more: bool,
     },
-    /// The changes in an object folder. Requires level 10.
+    /// The changes in an object folder. Requires cluster level 10.
     ObjectChanges {
         /// The added or changed objects, without content.
         changed: Vec<Object>,
@@ -129,7 +130,7 @@ pub enum Response {
         /// More changes follow.
         more: bool,
     },
-    /// An object was stored. Requires level 10.
+    /// An object was stored. Requires cluster level 10.
     Stored {
         id: ObjectId,
         /// The modseq of the object's last change.
@@ -139,13 +140,14 @@ pub enum Response {
         /// No object with this name existed.
         is_new: bool,
     },
-    /// The response to a request about emails. Requires level 11.
+    /// The response to a request about emails. Requires cluster level 11.
     Emails(Box<WithState<EmailResponse>>),
-    /// Submissions. Requires level 11.
+    /// Submissions. Requires cluster level 11.
     Submissions(Vec<crate::Submission>),
-    /// The response to an archive query. Requires level 12.
+    /// The response to an archive query. Requires cluster level 12.
     Archive(crate::ArchiveResponse),
-    /// The response to a request about recoverable items or the audit log. Requires level 12.
+    /// The response to a request about recoverable items or the audit log. Requires cluster
+    /// level 12.
     Recoverable(crate::RecoverableResponse),
 }
 
@@ -177,10 +179,11 @@ pub enum Refusal {
     /// A limit of this API was exceeded; the text names it.
     #[error("limit exceeded: {0}")]
     Limit(String),
-    /// The mailbox is being moved to another store. Retry shortly. Requires level 2.
+    /// The mailbox is being moved to another store. Retry shortly. Requires cluster level 2.
     #[error("the mailbox is being moved at the moment")]
     Moving(MailboxId),
-    /// The mailbox is in another store. Look it up in the directory again. Requires level 2.
+    /// The mailbox is in another store. Look it up in the directory again. Requires cluster
+    /// level 2.
     #[error("the mailbox is in store {}", to.0)]
     Moved {
         mailbox: MailboxId,
@@ -188,19 +191,19 @@ pub enum Refusal {
         to: GroupId,
     },
     /// An import step does not directly follow the last one, whose number is given. Requires
-    /// level 2.
+    /// cluster level 2.
     #[error("a portion after {0} is expected")]
     OutOfSequence(u64),
-    /// The move has ended or is not in a state that allows this step. Requires level 2.
+    /// The move has ended or is not in a state that allows this step. Requires cluster level 2.
     #[error("this move is over")]
     MoveFinished,
-    /// The precondition of a change does not hold. Requires level 10.
+    /// The precondition of a change does not hold. Requires cluster level 10.
     #[error("it has changed meanwhile")]
     PreconditionFailed,
-    /// The object with this name has the same UID. Requires level 10.
+    /// The object with this name has the same UID. Requires cluster level 10.
     #[error("{0} has the same UID")]
     UidConflict(String),
-    /// The changes since the given state are not available. Requires level 10.
+    /// The changes since the given state are not available. Requires cluster level 10.
     #[error("what has changed since then is forgotten")]
     StateTooOld,
 }

@@ -250,7 +250,8 @@ impl Stores {
             let response = self.call_in(store, call.clone()).await?;
             let next = match &response {
                 Response::Refused(Refusal::Moving(_)) => None,
-                // This node's directory may not reflect the move yet.
+                // The call follows the redirection, because this node's directory may not reflect
+                // the move yet.
                 Response::Refused(Refusal::Moved { to, .. })
                     if is_single_mailbox && *to != store =>
                 {

@@ -71,8 +71,9 @@ pub struct SubmissionOptions {
     pub owner: MailboxId,
     /// A key that is the same for the same message to the same recipients.
     pub key: u128,
-    /// The submissions with this key that the caller knows of and deliberately repeats. If any
-    /// other exists, it is returned instead of creating a new one.
+    /// The earlier submissions with this key that the caller knows of and intends to send again. If
+    /// any other submission has this key, the new one counts as a duplicate, and the existing
+    /// submission is returned instead.
     pub known: Vec<DeliveryId>,
     /// The send time. `None` sends the message immediately.
     pub hold_until: Option<Timestamp>,

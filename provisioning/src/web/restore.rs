@@ -104,7 +104,8 @@ async fn upload_chunk(
     Query(query): Query<ChunkQuery>,
     chunk: Bytes,
 ) -> Result<Json<UploadStatus>, SetupApiError> {
-    // The last chunk may be repeated after it has completed the setup.
+    // Authorisation is skipped once setup is complete, so that the browser can repeat the last
+    // chunk if the response was lost.
     let is_done = setup.done.borrow().is_some();
     if !is_done {
         authorise(&setup, &headers)?;

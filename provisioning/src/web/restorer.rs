@@ -21,7 +21,8 @@ pub trait Restorer: Send + Sync + 'static {
         chunks: mpsc::Receiver<Bytes>,
     ) -> BoxFuture<Result<String, String>>;
 
-    /// Restores from a restore point, or from the newest one for `None`, and reports to `progress`.
+    /// Restores from the given restore point, or from the newest one if it is `None`, and reports
+    /// the progress to `progress`.
     fn restore_point(
         &self,
         repository: Repository,

@@ -18,7 +18,7 @@ const CLOCK_CONFIRMATION_DELAY: Duration = Duration::from_secs(10 * 60);
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Runs until the future is dropped.
+/// Runs archive maintenance until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let (parts, clock) = (&cluster.parts, &cluster.parts.env.clock);
     let (directory, stores, env) =
@@ -55,8 +55,9 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     }
 }
 
-/// Describes the archive data that could be lost with a node. A store without users can still hold
-/// volumes, and an offline store cannot be queried.
+/// Returns a warning for each store whose only replica is on `node`, if the archive is in use. The
+/// stores are not asked whether they hold volumes, because an offline store cannot answer, and even
+/// a store without users can hold some.
 pub(super) fn data_loss_warnings(directory: &Directory, node: u64) -> Vec<String> {
     let is_used =
         posthouse_archive::is_enabled(directory) || !SealState::volumes(directory).is_empty();

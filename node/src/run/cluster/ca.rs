@@ -95,8 +95,8 @@ impl ClusterCas {
 }
 
 impl Cluster {
-    /// Returns the CAs from the directory, or the pending CA if this first node has not published
-    /// it yet.
+    /// Returns the CAs from the directory. On the first node of a cluster, until its CA is in the
+    /// directory, returns the CA that the node created locally.
     pub(super) fn cluster_cas(&self) -> Result<ClusterCas> {
         if let Some(bytes) = self.parts.auth.secret(CA_SECRET) {
             return ClusterCas::from_bytes(&bytes)

@@ -26,7 +26,7 @@ const RECONCILE_INTERVAL: Duration = Duration::from_secs(1);
 /// entries are in flight.
 const MAX_READY_LAG: u64 = 1_000;
 
-/// Runs until the future is dropped.
+/// Runs the cluster controller until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {
@@ -160,7 +160,8 @@ fn placement_store(info: StoreInfo, directory: &Directory, statuses: &NodeStatus
         replicas: info.replicas.into_iter().map(NodeId).collect(),
         wanted: info.wanted,
         retired: info.retired,
-        // The directory knows the number of mailboxes even if the store does not respond.
+        // The directory's count is a lower bound, so a store that does not respond is not mistaken
+        // for an empty one.
         mailboxes: known
             .map_or(0, |replica| replica.mailboxes)
             .max(directory.mailbox_count(info.id)),
@@ -171,8 +172,9 @@ fn placement_store(info: StoreInfo, directory: &Directory, statuses: &NodeStatus
     }
 }
 
-/// Returns the membership of a group. Without a leader, only the members with the most up-to-date
-/// log among the responding nodes are ready.
+/// Returns the membership of a group, including which members are ready. A ready member has an
+/// up-to-date log and, in a store, all message bodies. Without a leader, only the most advanced log
+/// among the responding nodes counts as up to date.
 fn group_view(id: GroupId, statuses: &NodeStatuses) -> GroupView {
     let state = GroupState::from_statuses(id, statuses);
     let voters = |wanted: bool| state.member_ids(wanted).into_iter().map(NodeId).collect();

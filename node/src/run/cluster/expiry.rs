@@ -7,12 +7,12 @@ use posthouse_jobs::Job;
 
 use super::Cluster;
 
-/// The interval at which the leader of the domain group purges. An entry must also have been
-/// expired at the previous check, so a clock that is wrong for a shorter time, as is common just
-/// after boot, purges nothing.
+/// The interval at which the leader of the domain group purges expired entries. An entry is purged
+/// only if it had already expired at the previous check. A clock that is wrong for less than this
+/// interval, as is common just after boot, therefore purges nothing.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
-/// Runs until the future is dropped.
+/// Purges expired entries periodically until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut before = None;
     let mut job = Job::every(EXPIRY_INTERVAL, &cluster.parts.env);

@@ -88,8 +88,9 @@ impl GroupState {
         self.members.iter().find(|member| member.node.0 == node)
     }
 
-    /// The unfinished membership change of `group`, which this view describes. A change is unfinished while any member still has
-    /// the joint configuration: if the leader failed, that member would need both majorities.
+    /// Returns the unfinished membership change of `group`, whose state is `self`. A change is
+    /// unfinished while any member still has the joint configuration: if the leader failed, that
+    /// member would need a majority of both the old and the new voters.
     pub(super) fn membership_change(
         &self,
         group: GroupId,

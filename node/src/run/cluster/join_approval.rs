@@ -16,8 +16,8 @@ use uuid::Uuid;
 
 use super::{Cluster, api::to_cluster_error};
 
-/// The ephemeral space in the directory that holds the pending node of each invite, until the
-/// invite expires.
+/// The directory's key space for nodes that await approval. It has one entry per invite, which
+/// expires with the invite.
 const PENDING_JOIN_SPACE: &str = "joining";
 /// The number of bytes of the key hash that administrators compare.
 const FINGERPRINT_BYTES: usize = 16;
@@ -68,8 +68,8 @@ impl Cluster {
         let open = invites.iter().find(|known| known.id == *invite && known.is_open());
         let needs_approval =
             directory.setting(key::CLUSTER_CONFIRM_JOINS).is_some_and(|set| set == "true");
-        // An invite that is not open passes here, so that the join reports its state and the node
-        // that used it can retry.
+        // An invite that is not open skips this check. The join itself then reports why the invite
+        // is unusable, or lets the node that already used the invite retry.
         let Some(open) = open.filter(|_| needs_approval) else { return Ok(()) };
         let now = self.parts.env.clock.now();
         if open.expires <= now {

@@ -74,7 +74,8 @@ impl Cluster {
         };
         tracing::info!(target: "security", node = joined.node, host = request.host, %from, "a node joined");
         let admission = self.admission(joined, &request);
-        // The error is transient, because a repeated join request gets the same node id.
+        // The node is already registered, but it can safely retry after an error here, because a
+        // repeated join request gets the same node id.
         admission.map_err(|error| JoinRefusal::NotNow(format!("{error:#}")))
     }
 
@@ -115,8 +116,8 @@ impl Cluster {
         let certificate =
             authorities.newest().issue_certificate(&request.public_key, node, now, VALIDITY)?;
         let mut peers = self.known_peers();
-        // The new node may connect immediately. Only `local_state` writes the peer file for the
-        // next start.
+        // Update the peers in memory now, because the new node may connect immediately. The
+        // `local_state` task saves them to the peer file for the next start.
         self.links.set_peers(peers.clone());
         peers.retain(|peer| peer.node != node);
         peers.extend(self.own_peer());

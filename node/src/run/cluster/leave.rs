@@ -24,8 +24,8 @@ impl Cluster {
         let drain =
             Change::SetNodeState { node: self.parts.node, state: MembershipState::Draining };
         self.parts.directory.change(actor, drain).await.map_err(to_cluster_error)?;
-        // The flag is set last, because a node that is active while the flag is set cancels the
-        // leave.
+        // The flag is set only after the state has changed to draining, because `try_to_leave`
+        // cancels the leave if it finds the flag set on an active node.
         self.leaving.store(true, Ordering::SeqCst);
         Ok(())
     }
@@ -59,8 +59,8 @@ impl Cluster {
         }
         let view = self.placement_view().await;
         let me = NodeId(self.parts.node);
-        // While a store has no leader, its membership is not authoritative, so it may still need
-        // this node's vote.
+        // The membership of a store without a leader is not authoritative, and the store may still
+        // need this node's vote. The node therefore stays until the store has a leader.
         if view.stores.iter().any(|store| store.leaderless.voters.contains(&me)) {
             tracing::info!(target: "operation", waits_for = "a store has no leader.", "this node leaves");
             return;

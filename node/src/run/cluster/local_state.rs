@@ -14,7 +14,7 @@ use crate::{
 /// The interval between reconciliations when the directory reports no change.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until the future is dropped.
+/// Reconciles this node with the directory until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut updates = cluster.parts.directory.updates();
     let clock = cluster.parts.env.clock.clone();
@@ -85,7 +85,8 @@ impl Cluster {
         if removable().is_empty() {
             return;
         }
-        // After a restart, the local directory may lag and not know a store yet.
+        // After a restart, the local copy of the directory may lag and lack a store. Wait until the
+        // copy is current, so that no replica is removed by mistake.
         if self.parts.directory.group().read_barrier().await.is_err() {
             return;
         }
@@ -94,8 +95,9 @@ impl Cluster {
         }
     }
 
-    /// Closes replicas that have diverged from their group, or that are corrupt and can be spared.
-    /// They are reopened without their old state.
+    /// Closes the replicas that have diverged from their group, and the corrupt replicas that their
+    /// store can do without (see `can_spare_replica`). They are later reopened without their old
+    /// state.
     async fn close_invalid_replicas(&self) {
         for store in self.parts.stores.local() {
             let (id, folder) = (store.id(), self.layout.store(store.id().0));

@@ -136,7 +136,8 @@ impl MoveRegistry for DirectoryMoveLedger {
         let directory = self.0.clone();
         Box::pin(async move {
             let actor = Actor::System("a store was lost".into());
-            // A failure is ignored, because the message has already been logged.
+            // A failure to write the audit entry is ignored, because the same text was logged
+            // above.
             let _ = directory.change(actor, Change::Audit(text)).await;
         })
     }

@@ -110,12 +110,14 @@ impl Cluster {
                     self.transfer_shares(account, transfer.to).await?;
                     return self.remove_account(account).await;
                 }
-                // The response to the last batch was lost.
+                // The last batch has already deleted the source mailbox, but its response was lost,
+                // so the transfer is finished here.
                 Ok(Response::Refused(Refusal::NoSuchMailbox(gone))) if gone == mailbox => {
                     self.transfer_shares(account, transfer.to).await?;
                     return self.remove_account(account).await;
                 }
-                // One of the two mailboxes is moving to another store.
+                // One of the two mailboxes is moving to another store, so a later pass resumes the
+                // transfer.
                 Ok(Response::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => return Ok(()),
                 Ok(Response::Refused(refusal)) => return Err(refusal.to_string()),
                 Ok(_) => return Err("the store gave a wrong answer".into()),

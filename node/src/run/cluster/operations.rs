@@ -14,7 +14,8 @@ use super::{
 };
 
 impl Cluster {
-    /// Returns the steps, warnings and objections of an operation in the current cluster state.
+    /// Returns the plan for an operation in the current cluster state: its steps, its warnings and
+    /// any reasons to refuse it.
     pub(super) async fn plan_operation(
         &self,
         operation: &ClusterOrder,
@@ -126,7 +127,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Executes an operation. The caller must have checked that its plan has no objections.
+    /// Executes an operation. The caller must have checked that its plan gives no reason to refuse
+    /// it.
     pub(super) async fn execute_operation(
         &self,
         actor: Actor,
@@ -439,8 +441,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns the objections to removing a node, and the steps that the other nodes would take
-    /// afterwards.
+    /// Returns the reasons to refuse the removal of a node, and the steps that the other nodes
+    /// would take after the removal.
     async fn effects_of_loss(&self, node: u64) -> (Vec<String>, Vec<String>) {
         let view = self.placement_view().await;
         let mut objections = placement::can_remove(&view, NodeId(node)).err().unwrap_or_default();

@@ -1,6 +1,6 @@
-//! Recovers from the permanent loss of nodes that cost the directory or some stores their quorum.
-//! This node carries out a single request to completion. The request is persisted, because
-//! recovering the directory requires a restart.
+//! Recovers the cluster when the directory or some stores have lost their quorum because nodes are
+//! permanently lost. This node carries out one recovery request to completion. The request is
+//! persisted, because recovering the directory requires a restart.
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
@@ -45,7 +45,7 @@ pub(super) enum RecoveryState {
     InProgress(RecoveryRequest, String),
 }
 
-/// Runs until the future is dropped.
+/// Carries out any requested recovery until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {
@@ -150,7 +150,8 @@ impl Cluster {
         let statuses = self.node_statuses().await;
         let mut lost = self.lost_members(&request.lost).into_iter();
         if let Some(back) = lost.find(|node| self.is_alive(node.id, &statuses)) {
-            // The node has returned with all its data, so nothing may be discarded.
+            // A node that was declared lost has returned with all its data, so the recovery ends
+            // without discarding anything.
             return Ok(format!("{} answers again and is not given up", describe_node(&back)));
         }
         if let Some(unresponsive) = self.unresponsive_members(&request.lost, &statuses).first() {
@@ -177,8 +178,8 @@ impl Cluster {
         for (store, state) in self.leaderless_stores(&statuses) {
             let id = store.id.0;
             waits = Err(format!("store {id} has no leader yet"));
-            // While a replica is still being opened, the most up-to-date replica cannot be
-            // determined.
+            // The promotion waits until all replicas have reported their logs, because a replica
+            // that is still being opened may be the most up to date.
             if !state.can_elect(&gone)
                 && all_replicas_reported(&store, &statuses)
                 && let Some(best) = state.best_replica(|node| missing_bodies(id, node, &statuses))

@@ -1,5 +1,5 @@
-//! Registers this node's addresses, key, version and level in the directory, at startup and
-//! whenever they change.
+//! Registers this node's addresses, key, version and supported feature level in the directory, at
+//! startup and whenever they change.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay after a failed directory change.
 const BACKOFF: Backoff = Backoff::Schedule(&[Duration::from_secs(3)]);
 
-/// Runs until the future is dropped.
+/// Keeps this node's directory entry up to date until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut job = Job::every(CHECK_INTERVAL, &cluster.parts.env).start_immediately();
     while job.next_run().await {

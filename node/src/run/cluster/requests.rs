@@ -26,10 +26,11 @@ pub(super) enum NodeRequest {
         /// The new leader.
         to: NodeId,
     },
-    /// Synchronises a source now.
+    /// Synchronises the accounts of an external directory now.
     ReadSource {
         id: SourceId,
-        /// Confirms that more accounts than the removal threshold allows have left the directory.
+        /// Confirms the removal of accounts that have disappeared from the external directory, even
+        /// if their number exceeds the removal threshold.
         confirm: bool,
     },
     /// Makes the learner on the receiving node the only voter of a store.

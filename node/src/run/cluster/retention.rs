@@ -24,8 +24,8 @@ const ORPHAN_SCAN_DELAYS: (Duration, Duration) =
 const MIN_PURGE_INTERVAL: Duration = Duration::from_secs(55 * 60);
 
 /// Purges expired recoverable items and mailbox audit entries until the future is dropped. Purging
-/// is irreversible, so it guards against a single wrong clock, a briefly wrong clock and a stale
-/// directory.
+/// is irreversible, so it uses the median of all nodes' clocks, takes the earlier of two
+/// consecutive readings, and first waits until the local directory is current.
 pub(super) async fn purge_recoverable_items(cluster: Arc<Cluster>) {
     let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
     let clock = &cluster.parts.env.clock;
@@ -43,7 +43,7 @@ pub(super) async fn purge_recoverable_items(cluster: Arc<Cluster>) {
     }
 }
 
-/// Runs until the future is dropped.
+/// Applies retention policies and scans for mailboxes without a user until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
     let clock = &cluster.parts.env.clock;

@@ -23,7 +23,8 @@ impl NetlogonForwarder for LeaderChannel {
         let cluster = self.0.upgrade()?;
         let leader = cluster.parts.directory.leader()?;
         let peers = cluster.links.peers();
-        // The local node is not among its own peers, so the leader itself gets `None`.
+        // The request is not forwarded if the leader is unreachable or is this node, which is not
+        // in its own peer list.
         if !peers.iter().any(|peer| peer.node == leader && peer.reachable) {
             return None;
         }

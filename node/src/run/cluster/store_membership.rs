@@ -9,7 +9,7 @@ use super::{Cluster, controller::apply_member_step};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs until the future is dropped.
+/// Reconciles the membership of the stores until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let clock = cluster.parts.env.clock.clone();
     loop {

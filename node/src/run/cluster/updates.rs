@@ -129,7 +129,7 @@ impl UpdateManager {
     ) -> anyhow::Result<()> {
         let changed = {
             let mut state = self.state.lock();
-            // An administrator has stopped the rollout in the meantime.
+            // There is nothing to do if an administrator has stopped the rollout in the meantime.
             let Some(current) =
                 state.rollout.as_mut().filter(|current| current.current_node().is_some())
             else {
@@ -159,10 +159,10 @@ impl UpdateManager {
         .await
     }
 
-    /// Checks that the cluster can tolerate the downtime of a node: all nodes are healthy, all
-    /// groups have a quorum, and all replicas on other nodes are complete. The node's own replicas
-    /// may be waiting for the update, because an older release does not accept a snapshot from a
-    /// newer one.
+    /// Checks that the cluster can tolerate the downtime of `updating_node`: all nodes are healthy,
+    /// all groups have a quorum, and all replicas on other nodes are complete. The replicas on
+    /// `updating_node` are exempt, because they may be unable to catch up before the update: an
+    /// older release does not accept a snapshot from a newer one.
     async fn check_cluster_health(&self, updating_node: u64) -> Result<(), String> {
         let view = self.cluster.cluster_status().await;
         let unhealthy = view.nodes.iter().find(|node| {
@@ -185,8 +185,8 @@ impl UpdateManager {
     }
 
     async fn local_state(&self) -> NodeUpdateState {
-        // The install state is read before the releases, so that a finished installation is always
-        // reported as written.
+        // The installation progress is read before the releases. In the opposite order, an
+        // installation that finished between the two reads would appear in neither.
         let (work, round) = {
             let state = self.state.lock();
             (state.install.clone(), state.rollout.as_ref().map(|round| round.shown.clone()))
@@ -232,7 +232,8 @@ impl UpdateManager {
             .host
             .request_version(update_protocol::UpdateRequest::Install, Some(receiver), on_progress)
             .await;
-        // If the update was truncated, the transfer error is the cause.
+        // If both the transfer and the installation failed, the transfer error is reported, because
+        // the truncated update caused the installation to fail.
         match (written, feeding.await?) {
             (Ok(_), _) => Ok(()),
             (Err(_), Err(cause)) => Err(anyhow::Error::msg(cause)),

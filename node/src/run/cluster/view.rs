@@ -157,7 +157,7 @@ impl Cluster {
                 .iter()
                 .map(|node| replica_view(info.id.0, *node, &state, statuses))
                 .collect(),
-            // The directory knows the number of mailboxes even if the store does not respond.
+            // If the store does not respond, the number of mailboxes is taken from the directory.
             mailboxes: main.map_or_else(
                 || self.parts.directory.mailbox_count(info.id),
                 |replica| replica.mailboxes,

@@ -73,7 +73,8 @@ impl ProtocolServers {
             tls: tls.clone(),
             limiter: ConnectionLimiter::new(),
         };
-        // A bound port takes precedence, because the operating system may have chosen it.
+        // The bound address takes precedence over the configured one, because the operating system
+        // may have chosen the port.
         let mut addresses = bound.iter().copied().chain(node.config.addresses());
         let https = addresses.find(|(port, _)| *port == Port::Https);
         Ok(Self {

@@ -17,8 +17,9 @@ pub(super) fn groups(parts: &NodeState) -> GroupStatusFn {
     })
 }
 
-/// Omits the directory if a full disk has stopped it, because it can still be read, unlike a mail store.
-/// The HTTP service reports the full disk separately, so that `/readyz?exclude=disk` can ignore it.
+/// Wraps `groups` so that it omits the directory's group while a full disk has stopped that group.
+/// Unlike a mail store, the directory can still be read in that state. The HTTP service reports the
+/// full disk separately, so that `/readyz?exclude=disk` can ignore it.
 pub(super) fn except_directory_on_full_disk(groups: GroupStatusFn) -> GroupStatusFn {
     let omitted = |group: &GroupStatus| group.id == GroupId::DOMAIN && group.stopped_by_full_disk;
     Arc::new(move || groups().into_iter().filter(|group| !omitted(group)).collect())

@@ -76,7 +76,8 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
     let groups = groups(parts);
     let ready = ready(groups);
     let mut healthy = true;
-    // The initial value forces an update of whatever an earlier run reported to the console.
+    // The initial value forces the first check to update the console, which may still show the
+    // status from before the restart.
     let mut last_reported = Err(String::new());
     let (started, mut rsa) = (parts.env.clock.monotonic(), RsaKeygen::default());
     let mut last_reload = started;

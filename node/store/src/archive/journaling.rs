@@ -91,7 +91,8 @@ fn messages<'a>(call: &'a Call) -> Vec<RequestMessage<'a>> {
             change: change @ (ObjectChange::Put { mail, .. } | ObjectChange::Remove { mail, .. }),
             ..
         } => {
-            // The object occupies the first message slot.
+            // In a `Put`, the object itself is message 0 of the request, so the outgoing messages
+            // start at index 1.
             let first = usize::from(matches!(change, ObjectChange::Put { .. }));
             let outgoing = mail.iter().zip(first..).map(|(one, index)| RequestMessage {
                 index,

@@ -9,7 +9,8 @@ use uuid::Uuid;
 
 use crate::{BodyHash, DeliveryId, Uid};
 
-/// A header that makes a record a valid message with no content for the full-text index.
+/// The header that precedes every encoded record. It makes the record a valid message, from which
+/// the full-text index extracts no text.
 const RECORD_HEADER: &[u8] = b"Content-Type: application/octet-stream\r\n\r\n";
 
 /// The direction of a message.
@@ -107,8 +108,8 @@ pub enum RecordContent {
     },
     /// Messages were erased with their records. This record is never erased.
     Erased(Vec<ChainGap>),
-    /// A seal, whose hash is recorded elsewhere and covers all earlier records. This record is
-    /// never erased.
+    /// The volume was sealed. The hash of this record covers all earlier records and is stored
+    /// outside the volume, so that later tampering can be detected. This record is never erased.
     Sealed,
 }
 

@@ -47,8 +47,8 @@ impl BodyLog {
     /// Drops the bodies that are not `referenced` and have not been staged within `grace`, then
     /// compacts the files that are more than half garbage. This function blocks.
     ///
-    /// A body that is staged again concurrently is safe, because staging touches the body before
-    /// looking it up.
+    /// A body may safely be staged again during a collection, because staging restarts the body's
+    /// grace period before checking whether the body is already stored.
     pub(crate) fn collect(
         &self,
         referenced: &HashSet<BodyHash>,

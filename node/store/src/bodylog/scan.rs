@@ -41,7 +41,8 @@ pub(super) fn scan(
         }
     }
     if last {
-        // Records beyond the synced offset may have torn bodies.
+        // A crash may have left the bodies beyond the synced offset partly written, so their
+        // checksums are verified.
         let from = records.partition_point(|(at, header)| at + header.record_len() <= synced);
         for index in from..records.len() {
             let Some((at, header)) = records.get(index).copied() else { break };
@@ -95,7 +96,8 @@ fn latest_synced(file: &dyn File, marker: &Marker, from: u64, length: u64) -> io
             if rest.starts_with(marker)
                 && let Some(header) = RecordHeader::decode(rest, marker)
             {
-                // A synced offset beyond the record's own position cannot be correct.
+                // A header cannot correctly report a synced offset beyond its own position, so the
+                // value is capped there.
                 latest = latest.max(header.synced.min(at + offset as u64));
             }
         }

@@ -13,7 +13,7 @@ pub struct MovedEmail {
     pub id: EmailId,
     pub thread: ThreadId,
     pub uid: Uid,
-    /// The modseq at which the email became this item.
+    /// The modseq at which the email was linked to this item, on creation or by a move.
     pub modseq: ModSeq,
     pub summary: EmailSummary,
 }

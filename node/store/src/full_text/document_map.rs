@@ -39,7 +39,7 @@ pub(super) struct DocumentMap {
 
 struct FolderItems {
     validity: u32,
-    /// The list starts at the first UID.
+    /// Whether `items` covers the folder from its first UID, and not only its newer items.
     full: bool,
     /// The first UID that has not been listed.
     next: Uid,

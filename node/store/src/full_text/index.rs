@@ -24,7 +24,8 @@ pub(super) const MAX_FOREGROUND_MESSAGES: usize = 1000;
 /// If more messages are pending, a query indexes only this many of the newest, because the rest
 /// would take too long anyway.
 pub(super) const NEWEST_MESSAGES: usize = 128;
-/// The maximum number of bytes that a query indexes. See [`MailboxIndex::index_pending`].
+/// The maximum number of bytes that are indexed while a query waits. See
+/// [`MailboxIndex::index_pending`] for how they are counted.
 const MAX_FOREGROUND_BYTES: usize = 16 << 20;
 /// The maximum number of bytes per transaction, and therefore per background task.
 pub(super) const BATCH_BYTES: usize = 512 << 10;
@@ -136,7 +137,8 @@ impl MailboxIndex {
                     || database::document(&self.db, &hash)?.is_some();
                 if !is_known {
                     let Ok(message) = load_body(source.bodies, stored) else {
-                        // The store fetches the body from another replica by itself.
+                        // The item is retried later. In the meantime, the store fetches the body
+                        // from another replica by itself.
                         self.map.failed.push(item);
                         continue;
                     };

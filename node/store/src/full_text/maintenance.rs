@@ -168,7 +168,8 @@ impl MailboxIndex {
                 database::set_metadata(&all, REMOVED_SINCE_KEY, signed(now.0))?;
             }
             database::set_metadata(&all, REMOVED_COUNT_KEY, pending + removed)?;
-            // The ids of the removed documents may be reused.
+            // The ids of the removed documents may be reused, so the cached data that refers to
+            // document ids is discarded.
             (self.map, self.last_substring_query) = (DocumentMap::default(), None);
         }
         all.commit()?;
@@ -198,8 +199,8 @@ impl MailboxIndex {
         Ok(database::metadata(&self.db, MODSEQ_KEY)? != signed(source.mailbox.modseq))
     }
 
-    /// Returns whether the stored time is at least `than` away from now. This also covers a clock
-    /// that was set back.
+    /// Returns whether the time stored under `key` differs from `now` by at least `than`. The
+    /// difference counts in either direction, in case the clock was set back.
     fn is_older(&self, key: &str, than: Duration, now: Timestamp) -> rusqlite::Result<bool> {
         let then = Timestamp(unsigned(database::metadata(&self.db, key)?));
         Ok(now.since(then).max(then.since(now)) >= than)

@@ -97,7 +97,8 @@ impl FullTextQuery {
                 });
                 if let (true, Some((_, first)), Some((term, last))) = (fit, row.first(), row.last())
                 {
-                    // The query matched only the first character of a bigram.
+                    // If the query matched only the first character of a bigram, the range ends
+                    // after that character.
                     let alone = !term.contains(WORD_END)
                         && wanted.last().is_some_and(|(wanted, _)| wanted != term);
                     let width = text.get(last.start..).and_then(|rest| rest.chars().next());
@@ -180,7 +181,8 @@ fn split_first_phrase(text: &str) -> (&str, bool, &str) {
 
 impl Phrase {
     fn parse(folded: &str, whole: bool) -> Option<Self> {
-        // Accents without a base letter count only between words, so `kept` excludes trailing ones.
+        // A run of accents without a base letter counts as a term only between words. `kept` is the
+        // number of terms without any such runs at the end.
         let (mut terms, mut last, mut kept) = (Vec::new(), None, 0);
         for run in runs(folded) {
             if run.kind == RunKind::Bigram {
@@ -206,7 +208,9 @@ impl Phrase {
                 term.pop();
                 short = term.chars().count() < MIN_BODY_PREFIX_CHARS;
             }
-            // The run may continue in the text.
+            // A single character is searched as a prefix, because in the message it may start a
+            // bigram. After a longer run, the term for the last character alone is dropped, because
+            // the run may continue in the message.
             RunKind::Bigram if term == last.text => *is_prefix = true,
             RunKind::Bigram => drop(terms.pop()),
         }

@@ -98,7 +98,8 @@ fn candidate_documents(db: &Connection, substring: &str) -> rusqlite::Result<(Do
         if run.text == substring {
             return Ok((found, true));
         }
-        // The index omits the characters between words, so the result is only a superset.
+        // The index omits the characters between words, so a document that has every run may still
+        // lack the substring and is only a candidate.
         possible.intersect(&found);
     }
     Ok((possible, false))
@@ -125,7 +126,8 @@ fn documents_with_run(
         found.add_matching(db, &expression)?;
         return Ok(Some(found));
     }
-    // Where the substring continues beyond the run, the run must be at a word boundary.
+    // Where the substring continues beyond the run, the run must be at a word boundary, which a
+    // line feed denotes in the vocabulary search.
     let edge = |continues: bool| if continues { "\n" } else { "" };
     let (before, after) = (edge(run.at > 0), edge(run.at + run.text.len() < substring.len()));
     let Some(words) = vocabulary::words_containing(db, &[before, run.text, after].concat(), max)?

@@ -14,8 +14,8 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached},
 };
 
-/// The number of records at which a new volume is started. A backup holds the item list of a whole
-/// mailbox in memory.
+/// The number of records at which a new volume is started. Volumes are limited in size because a
+/// backup holds the item list of a whole volume in memory.
 const MAX_RECORDS: Uid = 500_000;
 
 impl ApplyContext<'_> {
@@ -35,7 +35,7 @@ impl ApplyContext<'_> {
         for (body, ArchiveCapture { envelope, .. }) in captures {
             match &response {
                 Response::Refused(_) => {}
-                // The submission is a duplicate or has been cancelled.
+                // A submission that is a duplicate or has been cancelled is not archived.
                 Response::Submissions(submissions)
                     if !submissions.iter().any(|one| {
                         one.id == envelope.delivery && one.status != UndoStatus::Cancelled
@@ -112,7 +112,8 @@ impl ApplyContext<'_> {
         {
             return Ok(volume);
         }
-        // Each store allocates folder ids from a different base, which makes the value unique.
+        // The folder counter makes the volume id unique in the cluster, because each store
+        // allocates folder ids from a different base.
         let unique =
             postcard::to_stdvec(&(envelope.delivery, self.at, self.next_counter("folder")?))?;
         let volume = self.add_volume(MailboxId::volume(now, blake3::hash(&unique).as_bytes()))?;
@@ -221,7 +222,8 @@ impl ApplyContext<'_> {
             return Err(Refusal::Limit("records that are erased at once".into()).into());
         }
         let erased = UidSet::from_uids(numbers.iter().copied());
-        // An erasure record has no message, so this check prevents it from being erased.
+        // Every number must have both a message and a record. This check also protects erasure
+        // records from being erased, because they have no message.
         let messages = self.select(&volume.messages, &erased)?;
         let records = self.select(&volume.records, &erased)?;
         if messages.len() != numbers.len() || records.len() != numbers.len() {

@@ -12,7 +12,7 @@ use crate::{
 
 /// Deliveries are retained for this many days, counting only days on which there were deliveries.
 const RETENTION_DAYS: u64 = 30;
-/// One in this many deliveries, selected by its id, prunes old records.
+/// Expired records are pruned during each delivery whose id is a multiple of this number.
 const PRUNE_INTERVAL: u128 = 16;
 /// The maximum number of records that one command prunes.
 const PRUNE_BATCH_SIZE: i64 = 1024;
@@ -61,7 +61,7 @@ impl ApplyContext<'_> {
         Ok(())
     }
 
-    /// Prunes a batch of expired records if the delivery id selects this command.
+    /// Prunes a batch of expired records if the delivery id is a multiple of [`PRUNE_INTERVAL`].
     pub(super) fn prune_deliveries(&self, delivery: DeliveryId) -> Result<(), OperationError> {
         if !delivery.0.is_multiple_of(PRUNE_INTERVAL) {
             return Ok(());

@@ -96,7 +96,8 @@ impl ApplyContext<'_> {
         uid: Uid,
     ) -> Result<(), OperationError> {
         match EmailRow::by_item(self.db, folder.folder.id, uid)? {
-            // The change was already logged when the folder was deleted.
+            // No change event is logged here, because the email's removal was already logged when
+            // its folder was deleted.
             Some(old) if folder.is_recovery_folder() => self.erase_email(&old),
             Some(old) => self.remove_email(mailbox, &old),
             None => Ok(()),

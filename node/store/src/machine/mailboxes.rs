@@ -9,15 +9,16 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, moves::missing_mailbox_refusal, signed, unsigned},
 };
 
-/// The next UIDVALIDITY that is stored for a mailbox whose contents were transferred. It prevents
-/// the mailbox from being created again.
+/// A sentinel that is stored as the next UIDVALIDITY of a mailbox whose contents were transferred
+/// to another user. It prevents the mailbox from being created again.
 pub(super) const TRANSFERRED_UID_VALIDITY: u32 = u32::MAX;
 
 impl ApplyContext<'_> {
     /// Applies [`crate::Request::BeginMailbox`].
     pub(super) fn begin_mailbox(&mut self, id: MailboxId, quota: Quota) -> OperationResult {
         if has_inactive_copy(self.db, id)? {
-            // The partially imported copy may be the only one left.
+            // No new mailbox is created while an inactive copy from a move exists, because that
+            // copy may be the only one left.
             return Err(Refusal::Moving(id).into());
         }
         self.create_mailbox(id, quota, self.uid_validity_from_clock())

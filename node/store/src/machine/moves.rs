@@ -24,7 +24,8 @@ use crate::{
     rows::{FolderRow, ItemRow, MailboxRow, cached, signed, unsigned},
 };
 
-/// Finished moves are retained for this long, so that a stale driver is refused.
+/// How long the record of a finished move is retained, so that late steps from a stale move driver
+/// are refused.
 const FINISHED_MOVE_RETENTION: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// The states, indexed by their value in the database.
@@ -286,7 +287,7 @@ fn read(row: &Row<'_>) -> rusqlite::Result<Departure> {
     })
 }
 
-/// Converts the time from which a move's retention period runs.
+/// Converts a timestamp to its database value.
 fn to_sql_time(at: Timestamp) -> i64 {
     signed(at.0)
 }

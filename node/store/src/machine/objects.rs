@@ -354,7 +354,8 @@ impl ApplyContext<'_> {
         let target = self.object_folder(&mailbox, to)?;
         let row = self.object_by_name(&source, name)?.ok_or(Refusal::NotFound)?;
         let mut moved = self.live_object(&source, row)?.ok_or(Refusal::NotFound)?;
-        // No device has a copy of the object in the target folder.
+        // The device ids are cleared, because no device has a copy of the object in the target
+        // folder yet.
         (moved.row.created_by, moved.row.changed_by) = (None, None);
         self.check_precondition(precondition, &source, Some(&moved))?;
         if (from, name) == (to, new_name) {

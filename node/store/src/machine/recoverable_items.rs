@@ -33,8 +33,9 @@ use crate::{
 
 /// The number of most recently changed folders that are searched for a copy of a deleted message.
 const COPY_SEARCH_FOLDERS: usize = 16;
-/// The number of newest items per folder that are searched for a copy, plus one for each deleted
-/// item. If no copy is found, the message is retained.
+/// The number of newest items per folder that are searched for a copy of a deleted message. One
+/// more item is searched for each deleted item. If no copy is found, the message becomes a
+/// recoverable item.
 const COPY_SEARCH_ITEMS: usize = 500;
 /// The number of newest items that are searched for the replacement of a draft.
 const DRAFT_SEARCH_ITEMS: i64 = 10;
@@ -101,8 +102,8 @@ impl ApplyContext<'_> {
         change: RecoverableChange,
     ) -> OperationResult {
         let mailbox = self.mailbox(mailbox)?;
-        // Only `Stores` knows about holds, so assume a hold if the request has no retention
-        // settings.
+        // The state machine learns of holds only from the retention settings that `Stores` adds to
+        // a request. If they are missing, a hold is assumed, so that nothing is purged.
         let retention = self
             .audit
             .as_ref()

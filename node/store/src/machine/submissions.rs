@@ -128,7 +128,8 @@ impl ApplyContext<'_> {
         Ok(found.pop().ok_or(Refusal::NotFound)?)
     }
 
-    /// Allocates the number of this change and notifies the watchers of the mailbox.
+    /// Notifies the watchers of the owner's mailbox of a change to its submissions, and returns the
+    /// next value of the submission counter.
     fn touch_submissions(&mut self, owner: MailboxId) -> Result<i64, OperationError> {
         self.events.push(Event::Folders { mailbox: owner });
         Ok(signed(self.next_counter("submission")?))

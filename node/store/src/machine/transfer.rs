@@ -48,7 +48,7 @@ impl ApplyContext<'_> {
         for folder in folders {
             let moved =
                 self.transfer_items(&mut source, &mut target_mailbox, folder, &under, budget)?;
-            // An empty folder also costs one unit.
+            // Each folder counts as one extra item, so that empty folders also use up the budget.
             budget = budget.saturating_sub(moved + 1);
             if budget == 0 {
                 break;

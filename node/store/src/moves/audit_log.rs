@@ -48,8 +48,8 @@ impl MailboxCopier<'_> {
         Ok(())
     }
 
-    /// Copies the arrival times of a folder. A missed stamp only makes items look newer, so this is
-    /// skipped while the mailbox is frozen.
+    /// Copies the arrival times of a folder's items. This is skipped while the mailbox is frozen,
+    /// because a missing arrival time only makes items appear to have arrived later.
     pub(super) async fn copy_arrival_times(
         &mut self,
         folder: &Folder,

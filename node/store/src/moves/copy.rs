@@ -20,8 +20,8 @@ use crate::{
 /// The maximum size of the bodies in one chunk. A larger body is sent alone.
 const MAX_CHUNK_BYTES: u64 = 4 << 20;
 
-/// The maximum number of chunks in one import step. The total size of their bodies is bounded by
-/// the limits for the final round.
+/// The maximum number of chunks in one import step. Chunks are batched only in the final round,
+/// whose limits bound the total size of their bodies.
 const MAX_CHUNKS_PER_STEP: usize = 16;
 
 /// The amount of data that one round copied.
@@ -165,7 +165,8 @@ impl<'a> MailboxCopier<'a> {
     }
 
     /// Returns whether the target lacks changes, which happens if an administrator recovered it
-    /// from a stale replica. The source keeps its modseq while it is being erased.
+    /// from a stale replica. Comparing modseqs works even while the source's copy is being erased,
+    /// because erasing does not change its modseq.
     pub(super) async fn is_behind(&self) -> Result<bool, MoveInterruption> {
         let ((in_source, _), (in_target, _)) =
             futures_util::future::try_join(self.mailbox_state(false), self.mailbox_state(true))
@@ -365,7 +366,8 @@ impl<'a> MailboxCopier<'a> {
     ) -> Result<HashSet<BodyHash>, MoveInterruption> {
         let bodies: HashSet<BodyHash> = items.iter().map(|item| item.body).collect();
         if self.frozen {
-            // Sending the few remaining bodies is faster than asking the target.
+            // Only a few bodies remain in the final round, so sending them all is faster than
+            // asking the target which ones it lacks.
             return Ok(bodies);
         }
         let mut bodies: Vec<_> = bodies.into_iter().collect();
@@ -393,7 +395,8 @@ impl<'a> MailboxCopier<'a> {
         let bytes: u64 = messages.iter().map(|message| message.0.len() as u64).sum();
         let chunk = MoveChunk::Items { folder, items: items.clone(), until, messages };
         match self.import(chunk).await {
-            // The target has deleted a body since it reported having it.
+            // The target has deleted a body since it reported having it, so the chunk is sent again
+            // with all of its bodies.
             Err(MoveInterruption::Refused(Refusal::NotFound)) => {
                 let (items, messages) = self.with_bodies(items.clone(), |_| true).await?;
                 self.import(MoveChunk::Items { folder, items, until, messages }).await?;

@@ -197,7 +197,8 @@ impl MoveDriver {
             DepartureState::Detached | DepartureState::Erased => {
                 return self.replay_transitions().await;
             }
-            // The move has finished, but this node's view of the directory is stale.
+            // The move has finished, but this node's view of the directory is stale. Requesting a
+            // transition returns the current status.
             _ => {
                 return context
                     .transition(MoveTransition::Running)
@@ -237,9 +238,9 @@ impl MoveDriver {
         self.switch(copier).await
     }
 
-    /// Repeats the transitions of a move that the source has already detached. A mailbox is
-    /// detached only after the directory names the target, so the directory must have been
-    /// recovered without its latest changes.
+    /// Records a move's transitions in the directory again, when the source has already detached
+    /// the mailbox. A mailbox is detached only after the directory names the target, so the
+    /// directory must have lost those transitions in a recovery.
     async fn replay_transitions(&self) -> Result<MoveStatus, MoveInterruption> {
         for transition in [MoveTransition::Running, MoveTransition::Switching] {
             let status = self.context.transition(transition).await?;
@@ -266,7 +267,8 @@ impl MoveDriver {
         copier.verify().await?;
         self.compared.store(true, Ordering::SeqCst);
         match self.context.transition(MoveTransition::Moved).await? {
-            // Another driver has reset the move to running.
+            // Another driver has reset the move to `Running`, so `Switching` must be recorded again
+            // before `Moved` is valid.
             MoveStatus::Pending => {
                 self.context.transition(MoveTransition::Switching).await?;
                 self.context.transition(MoveTransition::Moved).await
@@ -314,7 +316,8 @@ impl MoveDriver {
             Ok(ExportResponse::Arrival(arrival)) => {
                 Ok(home.is_some() && arrival.state != ArrivalState::Active)
             }
-            // The target prunes finished moves after a while.
+            // The target has no record of the move. It prunes finished moves after a while, so the
+            // source's copy is obsolete.
             Err(MoveInterruption::StatusChanged) => Ok(true),
             Err(interruption) => Err(interruption),
             Ok(_) => Err(MoveInterruption::StatusChanged),
@@ -415,7 +418,7 @@ impl MoveDriver {
     }
 
     fn record_frozen_time(&self) {
-        // Another driver may have frozen the mailbox.
+        // The start time is unknown if another driver froze the mailbox, so nothing is recorded.
         let Some(since) = self.frozen_at.lock().take() else { return };
         let frozen = self.context.now().saturating_sub(since);
         metrics::histogram!("posthouse_store_move_frozen_seconds").record(frozen);

@@ -21,14 +21,15 @@ pub(super) struct EmailCopyState {
 }
 
 impl MailboxCopier<'_> {
-    /// Returns whether the cluster level supports emails. If the level is raised before this node
-    /// learns of it, the digests will differ.
+    /// Returns whether the cluster level supports emails. If the level has been raised and this
+    /// node does not know it yet, emails are not copied, and verification detects this because the
+    /// digests differ.
     fn supports_emails(&self) -> bool {
         self.context.registry.level() >= Request::EMAILS_LEVEL
     }
 
-    /// Resumes after the emails that an earlier driver copied, because the mailbox may already be
-    /// frozen.
+    /// Finds out which emails an earlier driver has copied, so that they are skipped. The mailbox
+    /// may already be frozen, and copying them again would keep it read-only for longer.
     pub(super) async fn resume_emails(&mut self) -> Result<(), MoveInterruption> {
         if self.supports_emails() {
             let (store, mailbox) = self.side(true);

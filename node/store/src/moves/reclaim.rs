@@ -1,5 +1,5 @@
-//! Handles a mailbox that the directory reassigns to a store that it had left, because its final
-//! store is lost.
+//! Handles a mailbox that moved to a store that was later lost, and that the directory now assigns
+//! to a store that held it earlier.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +19,8 @@ pub struct MailboxReclaimer<'a> {
 impl MailboxReclaimer<'_> {
     /// Returns whether the mailbox may be created in `home`, the store that the directory assigns,
     /// after `home` has reported that the mailbox moved to `to`. The result is false while the
-    /// mailbox is or may be in another store, and while the move runner has yet to process its
-    /// remains. The caller should then retry later.
+    /// mailbox is or may be in another store, and while the move runner has yet to process the data
+    /// that a move left behind. The caller should then retry later.
     pub async fn may_create(
         &self,
         mailbox: MailboxId,

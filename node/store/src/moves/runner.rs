@@ -142,8 +142,9 @@ impl MoveRunner {
         self.inner.stopped.load(Ordering::SeqCst)
     }
 
-    /// Returns the moves of the stores that this node leads. Moves that a store has started come
-    /// first, regardless of the directory, followed by the requested ones.
+    /// Returns the moves of the stores that this node leads. The moves that a store has already
+    /// started come first, whatever their status in the directory. The other unfinished moves in
+    /// the directory follow.
     async fn due_moves(&self) -> Vec<DueMove> {
         let (led_stores, registry) = ((self.inner.led_stores)(), &self.inner.registry);
         let is_bereft = |request: &MoveRequest| self.has_lost_store(request);
@@ -183,8 +184,8 @@ impl MoveRunner {
         registry.is_lost(request.from) || registry.is_lost(request.to)
     }
 
-    /// Returns the outgoing moves that a store has started, and the incoming moves that their
-    /// source may have lost or finished.
+    /// Returns the outgoing moves that a store has started, and those of its incoming moves that
+    /// the source store may have lost track of or already finished.
     async fn started_moves(&self, store: GroupId) -> Vec<MoveRequest> {
         let registry = &self.inner.registry;
         let mut started = match self.export(store, ExportRequest::Departures).await {
@@ -240,8 +241,9 @@ impl MoveRunner {
             return;
         }
         let (led_stores, runner) = (inner.led_stores.clone(), self.clone());
-        // A busy leader occasionally loses its lease for a moment. Each step checks leadership
-        // anyway.
+        // The driver continues for a grace period without the lease, because a busy leader
+        // occasionally loses its lease for a moment. This is safe, because each step checks
+        // leadership anyway.
         let (clock, last) = (inner.env.clock.clone(), Mutex::new(now));
         let is_owner = Arc::new(move || {
             let (now, mut last) = (clock.monotonic(), last.lock());
@@ -286,7 +288,9 @@ impl MoveRunner {
         match error {
             None => drop(waiting.remove(&request.id)),
             Some(MoveError::Transient(reason)) => {
-                // Progress resets the backoff, because a busy leader occasionally loses its lease.
+                // The backoff is reset if items were copied since the last attempt. A busy leader
+                // occasionally loses its lease, and that must not slow down a move that is making
+                // progress.
                 let before = waiting
                     .get(&request.id)
                     .filter(|backoff| backoff.progress.items >= progress.items);

@@ -4,17 +4,17 @@
 pub(super) fn base(subject: &str) -> (&str, bool) {
     let (mut rest, mut is_reply) = (subject, false);
     loop {
-        // Step 2.
+        // Step 2: remove trailing white space and `(fwd)`.
         rest = rest.trim_end();
         while let Some(before) = rest.strip_suffix("(fwd)") {
             (rest, is_reply) = (before.trim_end(), true);
         }
-        // Steps 3 to 5.
+        // Steps 3 to 5: remove leading reply and forward prefixes, and blobs such as `[list]`.
         while let Some(tail) = strip_leader(rest) {
             (rest, is_reply) = (tail, true);
         }
         rest = strip_blobs(rest);
-        // Step 6.
+        // Step 6: unwrap `[fwd: …]` and start again.
         match rest.strip_prefix("[fwd:").and_then(|inner| inner.strip_suffix(']')) {
             Some(inner) => (rest, is_reply) = (inner, true),
             None => return (rest, is_reply),

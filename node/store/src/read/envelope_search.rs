@@ -33,7 +33,8 @@ pub(super) fn candidates(
     else {
         return Ok(None);
     };
-    // Both caches are shared with readers that may have a newer snapshot.
+    // The header cache and the UID cache are shared with readers that may have a newer snapshot, so
+    // UIDs from this snapshot's UIDNEXT onwards are excluded.
     let later = UidSet(vec![(folder.folder.uid_next, Uid::MAX)]);
     let absent = UidSet(vec![(1, Uid::MAX)]).minus(&uids.uids(db, folder)?.0.minus(&later));
     let found = found.minus(&absent);
@@ -44,8 +45,8 @@ pub(super) fn candidates(
     }))
 }
 
-/// Returns the highest modseq among the UIDs. A large set usually includes one of the most recently
-/// changed items. Otherwise each UID is looked up.
+/// Returns the highest modseq among the UIDs. The most recently changed items are scanned first,
+/// because a large set usually includes one of them. If it does not, each UID is looked up.
 fn highest_modseq(
     db: &Connection,
     folder: &FolderRow,

@@ -314,7 +314,8 @@ impl<'a> EnvelopeRef<'a> {
         let mut folded = Vec::new();
         let mut is_complete = true;
         let mut add = |value: &str| {
-            // A replacement character means that an older release could not decode the value.
+            // A replacement character means that an older release could not decode the value, so a
+            // search must read the message.
             is_complete &= !value.contains(char::REPLACEMENT_CHARACTER);
             fold_into(&decode_words(value), &mut folded);
         };
@@ -332,7 +333,8 @@ impl<'a> EnvelopeRef<'a> {
             CachedField::ToDisplay => add(&display(&self.to)),
             CachedField::References => {}
         }
-        // The stored envelope truncates long address lists.
+        // The stored envelope truncates long address lists, so a list of the maximum length counts
+        // as incomplete.
         (folded, is_complete && self.addresses(text).len() < MessageStructure::MAX_ADDRESSES)
     }
 

@@ -216,8 +216,8 @@ pub(crate) fn object_changes(
     let mut statement = cached(db, sql)?;
     let mut next = statement.query(params![row, signed(since), limit as i64])?;
     let until = match next.next()? {
-        // A request from below the horizon would be refused, so the first page extends at least to
-        // the horizon.
+        // The next request would be refused if it started below the folder's tombstone horizon, so
+        // the first page extends at least to the horizon.
         Some(row) => unsigned(row.get(0)?).saturating_sub(1).max(since + 1).max(folder.horizon),
         None => highest,
     };

@@ -200,14 +200,16 @@ pub(crate) fn maintenance_needs(
     let mailboxes: Vec<(i64, [u8; 16])> = cached(db, sql)?
         .query_map([after, limit], |row| Ok((row.get(0)?, row.get(1)?)))?
         .collect::<Result<_, _>>()?;
-    // The value of a stamp begins with its time.
+    // The stored value of a `UidStamp` begins with its time, so casting it to an integer yields
+    // that time.
     let oldest = "SELECT min(coalesce((SELECT CAST(value AS INTEGER) FROM properties
             WHERE folder = f.id AND viewer = ?2 AND name < ':' ORDER BY name LIMIT 1), 0))
         FROM folders f INDEXED BY sacks WHERE mailbox = ?1 AND purpose = 11";
     let unstamped_sql = "SELECT id FROM folders f WHERE mailbox = ?1 AND purpose <= 6 AND items > 0
         AND coalesce((SELECT CAST(name AS INTEGER) < f.uid_next AND CAST(value AS INTEGER) <= ?3
             FROM properties WHERE folder = f.id AND viewer = ?2 ORDER BY name DESC LIMIT 1), 1)";
-    // The audit log is expired one day's worth at a time.
+    // Expiry of the audit log is due only a day after its oldest record has expired, so that a
+    // day's records are removed at a time.
     let (old, stamped_before) = (
         AuditRecord::horizon(now).0.saturating_sub(DAY_MILLIS),
         now.0.saturating_sub(DAY_MILLIS * 23 / 24),

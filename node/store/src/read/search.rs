@@ -206,7 +206,8 @@ fn seconds(at: posthouse_cluster::Timestamp) -> i64 {
 #[derive(Default)]
 struct ScanPlan<'a> {
     uids: Option<&'a UidSet>,
-    /// A partial index, and its condition exactly as declared.
+    /// The SQLite partial index that the scan uses, and the index's condition exactly as the schema
+    /// declares it.
     index: &'static str,
     condition: &'static str,
 }
@@ -295,8 +296,9 @@ fn matches(query: &Query, item: &ItemRow, evaluate_leaf: &mut LeafEvaluator<'_>)
         Query::Smaller(size) => item.size < *size,
         Query::ReceivedSince(at) => item.received >= *at,
         Query::ReceivedBefore(at) => item.received < *at,
-        // The sender's time zone matters only near the day boundary. The stored date may also be
-        // missing, because older releases could not parse every date.
+        // The Date field itself is examined if the stored time is near the day boundary, where the
+        // sender's time zone matters, or is missing, because older releases could not parse every
+        // date.
         Query::SentSince(at) | Query::SentBefore(at)
             if item
                 .sent

@@ -45,8 +45,8 @@ struct ParentLinks {
 }
 
 impl ParentLinks {
-    /// Performs step 1. Each message's own parent is linked first, followed by the links that other
-    /// messages' references imply.
+    /// Links messages by their references (step 1 of REFERENCES). Each message's own parent is
+    /// linked first, followed by the links that other messages' references imply.
     fn build(messages: &[ThreadInput<'_>]) -> Self {
         let nodes: Vec<Node> = (0..messages.len()).collect();
         let mut links = Self { parent: vec![NONE; nodes.len()], up: nodes };
@@ -187,7 +187,7 @@ impl<'a> Forest<'a> {
         self.messages.get(node).is_some_and(|message| message.is_reply)
     }
 
-    /// Performs steps 4 and 5.
+    /// Sorts the threads and merges those with the same base subject (steps 4 and 5 of REFERENCES).
     fn merge_subjects(&mut self) {
         self.sort_roots();
         let roots = std::mem::take(&mut self.roots);
@@ -226,8 +226,8 @@ impl<'a> Forest<'a> {
         self.roots.extend(roots.into_iter().filter(|node| !merged[*node]));
     }
 
-    /// Performs step 6 and flattens the forest. It does not recurse, because a thread can be as
-    /// deep as there are messages.
+    /// Sorts siblings (step 6 of REFERENCES) and flattens the forest. It does not recurse, because
+    /// a thread can be as deep as there are messages.
     fn flatten(mut self) -> Vec<(Uid, u32)> {
         let messages = self.messages;
         for children in &mut self.children {

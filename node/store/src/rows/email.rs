@@ -11,7 +11,8 @@ use crate::{
 /// An email. The row includes a copy of its item, so that queries need no join.
 #[derive(Clone, Debug)]
 pub(crate) struct EmailRow {
-    /// The item. Its [`ItemRow::modseq`] is the modseq at which the email became this item.
+    /// The item. Its [`ItemRow::modseq`] is the modseq at which the email was linked to this item,
+    /// on creation or by a move.
     pub item: ItemRow,
     pub mailbox: i64,
     pub id: EmailId,

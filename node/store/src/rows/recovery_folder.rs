@@ -15,7 +15,8 @@ use crate::{
 
 /// The name prefix of recovery folders, which no mail folder can have.
 pub(crate) const ROOT: &str = "/bin/";
-/// The viewer of store-internal properties. No account has this id.
+/// The [`crate::Property::viewer`] under which the store keeps its internal folder properties. No
+/// account has this id.
 pub(crate) const INTERNAL_VIEWER: [u8; 16] = [0xff; 16];
 /// The name of the property that holds the [`RecoveryLabel`]. It sorts after the names of
 /// [`UidStamp`] properties.
@@ -178,8 +179,8 @@ pub(crate) struct RecoveryFolder {
     pub row: FolderRow,
     pub label: RecoveryLabel,
     pub origin: OriginalFolder,
-    /// The folder that holds the original folder's properties: the original itself, even if it is
-    /// now a recovery folder, or else this one.
+    /// The folder from which the original folder's properties are read. This is the original folder
+    /// if it still exists, even as a recovery folder, and otherwise this recovery folder.
     pub properties_folder: FolderId,
     /// The time at which items were last added.
     pub last_deletion: Timestamp,
@@ -218,7 +219,7 @@ impl RecoveryFolder {
         Ok(recovery_folders)
     }
 
-    /// Returns each deletion with the highest UID that it may cover.
+    /// Returns the stamp of each deletion, with the highest UID to which the stamp can apply.
     pub(crate) fn deletions(&self, db: &Connection) -> rusqlite::Result<Vec<(UidStamp, Uid)>> {
         let stamps = UidStamp::all(db, self.row.folder.id)?;
         let ends: Vec<Uid> = stamps.iter().skip(1).map(|next| next.uid.saturating_sub(1)).collect();

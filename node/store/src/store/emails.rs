@@ -151,7 +151,7 @@ impl Store {
                     text_matches.is_partial |= !matches.complete;
                     text_matches.bodies.push((filter.clone(), matches.bodies));
                 }
-                // Each header condition may read every message.
+                // The number of header conditions is limited, because each may read every message.
                 EmailFilter::Header(..) if text_matches.items.len() == 4 => {
                     return Ok(Err(Refusal::Limit("4 conditions with headers".into())));
                 }
@@ -173,8 +173,8 @@ impl Store {
         Ok(Ok(text_matches))
     }
 
-    /// Assigns the ids that a request waits for. Once older mail has been left to the background
-    /// task, this covers only new mail.
+    /// Assigns email ids while a request waits, and leaves the remaining items to the background
+    /// task. If that task is already working on the mailbox, only new mail is assigned ids here.
     async fn catch_up(&self, mailbox: MailboxId) -> Result<Result<(), Refusal>, AttemptError> {
         let backlog = &self.inner.id_assigner.backlog;
         let include_older = !backlog.lock().contains(&mailbox);
@@ -250,7 +250,8 @@ impl Store {
                         .blocking(move || summary::summarise(&bytes))
                         .await
                         .map_err(StoreError::Unavailable)?,
-                    // One lost message must not hide all the others.
+                    // An unreadable message gets an empty summary, so that it does not block the
+                    // assignment of ids to the other messages.
                     Err(StoreError::Damaged(_)) => EmailSummary::default(),
                     Err(error) => return Err(error),
                 },

@@ -73,12 +73,14 @@ impl Store {
                 continue;
             }
             if self.inner.group.is_stopped() {
-                // The group has stopped, so the files may now belong to a reopened store.
+                // The body is not stored, because the group has stopped and the files may now
+                // belong to a reopened store.
                 return Some(fetched);
             }
             let now = self.inner.env.clock.now();
             if let Err(error) = self.inner.bodies.put(hash, fetched.clone(), now).await {
-                // The body can still be returned to the reader.
+                // The failure is only logged, because the fetched body can still be returned to the
+                // reader.
                 tracing::error!(target: "error", ?hash, %error, "a fetched body cannot be stored");
             } else {
                 self.inner.missing_bodies.remove(&hash, true);

@@ -145,7 +145,8 @@ async fn run(weak: Weak<Inner>) {
             return;
         };
         let guard = coordinator.indexing_lock.lock().await;
-        // Once the group has stopped, the files may belong to a reopened store.
+        // The task exits once the group has stopped, because the index files may then belong to a
+        // reopened store.
         let Some(inner) = weak.upgrade().filter(|inner| !inner.group.is_stopped()) else { return };
         let started = clock.monotonic();
         let is_idle = indexer.load.is_idle(coordinator.changes(), started);

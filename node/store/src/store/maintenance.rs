@@ -16,8 +16,8 @@ const GC_INTERVAL: Duration = Duration::from_secs(3600);
 const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The time for which an unreferenced body is kept, because its command may still be in flight.
 const GC_GRACE_PERIOD: Duration = Duration::from_secs(3600);
-/// The maximum number of unapplied log entries during garbage collection. So few entries are
-/// assumed to be within the grace period.
+/// Garbage collection runs only if at most this many log entries are unapplied. The bodies of so
+/// few entries are assumed to be still within [`GC_GRACE_PERIOD`].
 const MAX_LAG: u64 = 10_000;
 /// The read rate of a scrub in bytes per second.
 const SCRUB_RATE: u64 = 8 << 20;
@@ -143,7 +143,8 @@ impl Store {
         grace: Duration,
     ) -> Result<GcReport, StoreError> {
         if !self.is_current() {
-            // The log may reference bodies that the database does not reference yet.
+            // A lagging replica collects nothing, because unapplied log entries may reference
+            // bodies that the database does not reference yet.
             return Ok(GcReport::default());
         }
         let referenced = self.inner.readers.read(read::logged_bodies).await?;
@@ -194,7 +195,8 @@ async fn run(store: Weak<Inner>) {
         if since_scrub >= SCRUB_INTERVAL {
             since_scrub = Duration::ZERO;
             log_failure("check of the database", store.check_database().await);
-            // A corrupt replica is about to be replaced together with its bodies.
+            // The scrub is skipped if the database is corrupt, because the replica is about to be
+            // replaced together with its bodies.
             if store.damage().is_none() {
                 log_failure("scrub", store.scrub(Some(SCRUB_RATE)).await.map(drop));
             }

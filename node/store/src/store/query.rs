@@ -97,7 +97,7 @@ pub(crate) fn read_from_database(
         Request::Folders { mailbox } => read::folders(db, mailbox),
         Request::Folder { mailbox, name } => read::folder_named(db, mailbox, &name),
         Request::Uids { mailbox, folder } => {
-            // Moves and backups also send this request for recovery folders.
+            // Recovery folders are allowed here, because moves and backups list their UIDs too.
             let folder = read::any_folder(db, mailbox, folder)?;
             let (uids, modseq) = caches.uids.uids(db, &folder)?;
             Ok(Response::Uids { uids, modseq })

@@ -45,7 +45,8 @@ impl Store {
             })
             .collect();
         self.inner.bodies.put(hash, body, at).await?;
-        // A leader is always a voter. If it were not, its copy would not count towards the quorum.
+        // The local copy counts towards the quorum only if this node is a voter, which a leader
+        // always is.
         let mut acks = usize::from(voters.contains(&self.inner.node));
         let needed = voters.len() / 2 + 1;
         while acks < needed {
@@ -69,7 +70,7 @@ impl Store {
     ) -> oneshot::Receiver<bool> {
         let (done, outcome) = oneshot::channel();
         if self.inner.peers.is_unreachable(node) {
-            // The node fetches its missing bodies when it returns.
+            // An unreachable node is skipped. It fetches its missing bodies when it returns.
             let _ = done.send(false);
             return outcome;
         }

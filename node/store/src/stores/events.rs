@@ -144,7 +144,8 @@ async fn feed(weak: Weak<Inner>, store: GroupId, _alive: Arc<()>) {
         };
         match result {
             Ok(response) => {
-                // The first response only establishes the current position.
+                // The first response always reports missed events, because it only establishes the
+                // current position in the event buffer.
                 if response.missed {
                     let _ = inner.events.send(Event::Missed);
                 }

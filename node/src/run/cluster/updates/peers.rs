@@ -37,7 +37,7 @@ pub(super) enum UpdateRequest {
         /// The size of the update in bytes.
         size: u64,
     },
-    /// Reboots into the installed update on trial.
+    /// Reboots into the installed update for a trial, which ends in a rollback if it fails.
     Start {
         /// The version of the update.
         version: String,

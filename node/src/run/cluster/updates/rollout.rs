@@ -18,8 +18,8 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The delay after which the restart request is sent again, in case it was lost.
 const RESTART_RESEND_DELAY: Duration = Duration::from_secs(60);
-/// How long a rebooting node may be unreachable before the connection error is shown, which would
-/// needlessly alarm administrators.
+/// How long a rebooting node may be unreachable before the connection error is shown. Showing the
+/// error earlier would needlessly alarm administrators.
 const REBOOT_GRACE_PERIOD: Duration = Duration::from_secs(10 * 60);
 /// How long the trial of a release may take: three attempts of ten minutes each, plus the rollback.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(45 * 60);
@@ -115,7 +115,8 @@ pub(super) fn next_action(
         RolloutStep::Writing => match &said.work {
             Some(work) if work.failed => RolloutAction::Stop(work.text.clone()),
             Some(work) => wait_or_stop(INSTALL_TIMEOUT, work.text.clone()),
-            // The node restarted during the installation.
+            // The node reports no installation in progress because it restarted, so the
+            // installation is retried until the timeout.
             None if waited < INSTALL_TIMEOUT => RolloutAction::Write,
             None => RolloutAction::Stop("it does not write the update".to_owned()),
         },

@@ -10,8 +10,8 @@ use crate::{
 
 /// The minimum time for which events are retained (RFC 8620 §5.2), subject to [`MAX_EVENTS`].
 const RETENTION_MILLIS: u64 = 30 * 24 * 3600 * 1000;
-/// The maximum number of events. Beyond it, a full resynchronisation is also cheaper for the
-/// client.
+/// The maximum number of events in a mailbox's change log. For a client that is further behind, a
+/// full resynchronisation is cheaper anyway.
 pub(crate) const MAX_EVENTS: u64 = if cfg!(test) { 2048 } else { 51_200 };
 /// Old events are pruned each time this many new ones have been logged.
 const PRUNE_INTERVAL: u64 = 256;
@@ -37,7 +37,8 @@ impl ApplyContext<'_> {
         let values = [signed(modseq), is_new.into(), mailbox.row];
         let read = |row: &Row<'_>| Ok((unsigned(row.get(0)?), unsigned(row.get(1)?)));
         match cached(self.db, sql)?.query_row(values, read).optional()? {
-            // Earlier events of this same change have already been pruned.
+            // Earlier events with this modseq have already been pruned, so the new event is pruned
+            // too.
             Some((_, horizon)) if horizon >= modseq => self.prune_events_up_to(mailbox, horizon),
             Some((logged, _)) if logged.is_multiple_of(PRUNE_INTERVAL) => {
                 self.prune_events(mailbox, logged)

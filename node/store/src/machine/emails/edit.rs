@@ -217,7 +217,7 @@ impl ApplyContext<'_> {
 fn changed_flags(item: &ItemRow, changes: &[(FlagChange, Flags)]) -> Option<(u8, Option<String>)> {
     let mut now = item.flags();
     for (change, by) in changes {
-        // Bound the time that each change takes.
+        // Overlong keyword lists are rejected early, to bound the time that each change takes.
         if by.keywords.len().max(now.keywords.len()) > 2 * Flags::MAX_KEYWORDS {
             return None;
         }

@@ -115,7 +115,8 @@ impl ApplyContext<'_> {
             cached(self.db, sql)?.execute([mailbox.row])?;
         }
         let counters = self.initial_counters(mailbox, old.map_or(0, |old| old.next_id))?;
-        // The lost store may have allocated further ids.
+        // A range of ids is skipped, because the lost store may have allocated ids that this copy
+        // does not have.
         let next_id = counters.next_id + (1 << 20);
         Ok(EmailCounters { next_id, ..counters }.save(self.db, mailbox.row)?)
     }

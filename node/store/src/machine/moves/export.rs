@@ -58,7 +58,8 @@ pub(crate) fn export(db: &Connection, request: ExportRequest) -> Result<Response
         }
         ExportRequest::Emails { mailbox, folder, after, upto } => {
             let folder = read::any_folder(db, mailbox, folder)?;
-            // A deleted folder still has email rows only because erasing them takes time.
+            // A recovery folder exports no emails. A deleted folder that became one may still have
+            // email rows, but only because erasing them takes time.
             match folder.is_recovery_folder() {
                 true => ExportResponse::Emails(Vec::new()),
                 false => ExportResponse::Emails(export::emails(db, &folder, after, upto)?),
@@ -83,8 +84,9 @@ pub(crate) fn export(db: &Connection, request: ExportRequest) -> Result<Response
     Ok(Response::Exported(exported))
 }
 
-/// Lists the active mailboxes. A mailbox that is being moved is frozen or has the id of its move,
-/// and a mailbox that is being erased has an id that starts with all bits set.
+/// Lists the active mailboxes. The query excludes mailboxes that are being moved, which are frozen
+/// or stored under the id of their move, and mailboxes that are being erased, whose ids start with
+/// eight 0xff bytes.
 fn mailboxes(db: &Connection, after: MailboxId) -> Result<ExportResponse, OperationError> {
     let sql =
         "SELECT uuid FROM mailboxes WHERE uuid > ? AND uuid < x'ffffffffffffffff' AND frozen = 0

@@ -53,8 +53,8 @@ impl ApplyContext<'_> {
         if step != known.step + 1 {
             return Err(Refusal::OutOfSequence(known.step).into());
         }
-        // Each chunk is validated before it is written, but a later chunk may be refused after
-        // earlier ones were written.
+        // The savepoint makes the step atomic. Each chunk is validated before it is written, but a
+        // later chunk may be refused after earlier ones were written.
         self.db.execute_batch("SAVEPOINT import")?;
         let imported = chunks.into_iter().try_for_each(|chunk| {
             let mut mailbox = self.mailbox(id.hidden())?;
@@ -178,7 +178,8 @@ impl ApplyContext<'_> {
             if let Some(before) = before
                 && before.is_recovery_folder() != (state.folder.purpose == FolderUse::Recovery)
             {
-                // The folder was deleted and is now a recovery folder.
+                // The folder was deleted in the source and is now a recovery folder, so its items
+                // stop counting towards the quota.
                 let (bytes, items) = (before.folder.size, u64::from(before.folder.exists));
                 mailbox.subtract_usage(&before, bytes, items);
                 mailbox.add_usage(

@@ -11,9 +11,9 @@ use crate::{
     rows::{FolderRow, MailboxRow, cached, signed},
 };
 
-/// The number of UIDs and modseqs that are skipped. The lost store may have assigned them to items
-/// known to a session that has the folder open, and such a session continues under the UIDVALIDITY
-/// that it has seen.
+/// The number of UIDs and modseqs that a salvaged mailbox skips. The lost store may have assigned
+/// them to items that a session has already seen. A session that has the folder open does not
+/// notice the new UIDVALIDITY, so these values must not be reused.
 const UID_GAP: u32 = 1 << 20;
 
 impl ApplyContext<'_> {
@@ -34,8 +34,7 @@ impl ApplyContext<'_> {
         Ok(Response::Done)
     }
 
-    /// Returns the move by which the mailbox was detached from this store in favour of the lost
-    /// store.
+    /// Returns the outgoing move that handed the mailbox over from this store to the `lost` store.
     fn departure_to(
         &self,
         mailbox: MailboxId,
@@ -75,7 +74,8 @@ impl ApplyContext<'_> {
         salvaged.next_uid_validity =
             salvaged.next_uid_validity.max(validity).max(self.uid_validity_from_clock());
         let folders = FolderRow::all(self.db, &salvaged)?;
-        // Data imported in the first round can be newer than the stored modseq of the mailbox.
+        // The folders' modseqs are included, because data imported in the first copy round can be
+        // newer than the stored modseq of the mailbox.
         let highest = folders.iter().map(|folder| folder.folder.highest_modseq).max();
         let modseq = salvaged.modseq.max(modseq).max(highest.unwrap_or(0));
         salvaged.modseq = modseq.saturating_add(u64::from(UID_GAP));
@@ -106,7 +106,8 @@ impl ApplyContext<'_> {
             .execute(params![mailbox.next_uid_validity, row(&folder)])?;
         mailbox.next_uid_validity += 1;
         if folder.folder.name.starts_with(char::is_control) {
-            // The folder has a temporary name, because it was being renamed in the source.
+            // The import gave the folder a temporary name, because it was being renamed in the
+            // source. Its final name is unknown, so one is generated.
             let mut name = format!("Folder {}", id.0);
             while FolderRow::by_name(self.db, mailbox, &name)?.is_some() {
                 name.push('+');

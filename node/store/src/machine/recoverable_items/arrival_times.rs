@@ -1,5 +1,5 @@
-//! Tracks when items arrived in their folder. UIDs ascend, so it is enough to record each folder's
-//! UIDNEXT once a day, and deliveries incur no extra cost.
+//! Tracks when items arrived in their folder. UIDs ascend, so it is enough to record a stamp, which
+//! is the folder's UIDNEXT with the current time, once a day. Deliveries incur no extra cost.
 
 use super::super::{ApplyContext, OperationError};
 use crate::{

@@ -63,8 +63,9 @@ impl ApplyContext<'_> {
         at: Timestamp,
         batch: &AuditBatch,
     ) -> Result<(), OperationError> {
-        // An empty log restarts above every number that it has used, because a mailbox move resumes
-        // after the last number that it has seen.
+        // In an empty log, numbering restarts from the current time, which is above every number
+        // used before. Otherwise a mailbox move, which resumes after the last number that it has
+        // seen, would miss the new rows.
         let last = Some(read::audit_log::last(self.db, mailbox)?).filter(|last| *last > 0);
         let number = last.unwrap_or(self.at.0).saturating_add(batch.record_count());
         let bytes = postcard::to_stdvec(batch)?.into();

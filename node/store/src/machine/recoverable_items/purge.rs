@@ -79,8 +79,9 @@ impl ApplyContext<'_> {
         Ok(Response::More(budget == 0))
     }
 
-    /// Purges as many items as the budget allows and returns their number. A whole recovery folder
-    /// costs one unit, because the sweep erases its items later.
+    /// Purges up to `budget` items, reduces `budget` accordingly and returns the number of purged
+    /// items. Purging a whole recovery folder counts as one item against the budget, because the
+    /// folder is only discarded here and the sweep erases its items later.
     fn purge_uids(
         &self,
         mailbox: &mut MailboxRow,

@@ -41,7 +41,8 @@ impl ApplyContext<'_> {
             budget: BATCH_SIZE,
             result: RecoveryResult::default(),
         };
-        // One folder may be refused after others have already been written.
+        // The savepoint makes the batch atomic, because one folder may be refused after others have
+        // already been written.
         self.db.execute_batch("SAVEPOINT recover")?;
         let event_count = self.events.len();
         if let Err(error) = self.recover_batch(&mut batch) {
@@ -170,8 +171,8 @@ impl ApplyContext<'_> {
         mut recovery_folder: RecoveryFolder,
         uids: &UidSet,
     ) -> Result<(), OperationError> {
-        // Conflicting objects stay in place, so the number of items to examine cannot be bounded in
-        // advance.
+        // All selected items are loaded. Objects with a UID conflict stay in the recovery folder,
+        // so the budget does not bound the number of items that must be examined.
         let items = self.first_items_in(&recovery_folder.row, uids, usize::MAX)?;
         let (mut target, mut recovered) = (None, Vec::new());
         for item in items.into_iter().rev() {
@@ -280,7 +281,7 @@ impl ApplyContext<'_> {
             match FolderRow::by_name(self.db, &batch.mailbox, &name)? {
                 Some(existing) if existing.folder.purpose == purpose => return Ok(existing),
                 // The name is taken by a folder of another kind, such as a task list in place of a
-                // calendar.
+                // calendar, so a generated name is tried next.
                 Some(existing) => slug = format!("recovered-{}", existing.folder.id.0),
                 None => break name,
             }

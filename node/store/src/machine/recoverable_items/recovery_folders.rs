@@ -16,11 +16,12 @@ use crate::{
     },
 };
 
-/// The maximum number of deletions per recovery folder. Its properties are copied in a single chunk
-/// when the mailbox moves.
+/// The maximum number of deletions per recovery folder. Each deletion adds a folder property, and
+/// all properties must fit in a single chunk when the mailbox moves.
 const MAX_DELETIONS: u32 = 500;
-/// A recovery folder is closed when it reaches the limits divided by this number, so that little is
-/// lost when the oldest one is purged.
+/// A recovery folder accepts no further items once it reaches the mailbox's limits on recoverable
+/// items divided by this number. Purging the oldest recovery folder then loses only a small share
+/// of the items.
 const LIMIT_DIVISOR: u64 = 8;
 
 /// The totals of the recoverable items in a mailbox.
@@ -59,8 +60,8 @@ impl ApplyContext<'_> {
             item.flags &= !Flags::DELETED;
             let uid = self.add_item(mailbox, &mut recovery_folder, item)?;
             if let Some(mut object) = object.take() {
-                // Prefix the item's UID, because an object with the same name or UID may be deleted
-                // again.
+                // The object's name and UID are prefixed with the item's UID to keep them unique,
+                // because another object with the same name or UID may be deleted later.
                 object.name = format!("{uid} {}", object.name);
                 object.facts.ident = format!("{uid} {}", object.facts.ident);
                 let (new, modseq) = (ObjectId(self.next_counter("object")?), mailbox.modseq);
@@ -157,8 +158,8 @@ impl ApplyContext<'_> {
         let mut recovery_folders = Vec::new();
         for row in FolderRow::all(self.db, mailbox)? {
             if row.is_recovery_folder() && row.folder.id != newest {
-                // The modseq alone does not give the age, because it also rises when items are
-                // removed.
+                // The folders are ordered by the time of their last deletion. The modseq alone does
+                // not give the age, because it also rises when items are recovered or purged.
                 recovery_folders
                     .push((UidStamp::last(self.db, row.folder.id)?.map(|last| last.at), row));
             }

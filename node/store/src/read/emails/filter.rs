@@ -36,7 +36,8 @@ impl TextMatches {
         self.bodies.iter().find(|(known, _)| known == filter).map_or(&[], |(_, bodies)| bodies)
     }
 
-    /// Returns the smallest known set of bodies that contains every email matching the filter.
+    /// Returns the shortest list of full-text matches, as body row ids, that every email matching
+    /// the filter must be in. Returns `None` if the filter requires no full-text match.
     pub(super) fn narrowest(&self, filter: &EmailFilter) -> Option<&[i64]> {
         match filter {
             EmailFilter::FullText(..) => Some(self.bodies_of(filter)),

@@ -18,7 +18,8 @@ use crate::{
 const MAX_BATCH_ITEMS: usize = 250;
 /// The total message size at which a batch is closed.
 const MAX_BATCH_BYTES: i64 = 32 << 20;
-/// The maximum number of items with ids that are skipped per command.
+/// The maximum number of items that the scan for one command passes over because they already have
+/// email ids.
 const MAX_SKIPPED_ITEMS: usize = 20_000;
 
 /// An [`crate::IdAssignment`] whose messages have not been read yet.
