@@ -212,9 +212,9 @@ impl LogWriter {
         }
         // An entry's payload is dropped here, because it is already in `bytes` and only the entry's
         // index is needed after the write.
-        let payload_len =
+        let payload =
             if record.kind == RecordKind::Entry { Default::default() } else { record.payload };
-        batch.records.push(Record { payload: payload_len, ..record });
+        batch.records.push(Record { payload, ..record });
     }
 
     /// Starts the next segment if a record of `size` bytes does not fit into the active one.

@@ -15,13 +15,13 @@ use crate::{
 const MAX_SECRETS: usize = 3;
 
 /// The configuration of this node's secure channel to a domain's controllers.
-pub(super) struct Road<'a> {
+pub(super) struct MachineChannelConfig<'a> {
     pub(super) ctx: &'a AuthContext,
     pub(super) binder: &'a LdapBinder,
     pub(super) member: &'a MachineAccount,
 }
 
-impl ChannelConfig for Road<'_> {
+impl ChannelConfig for MachineChannelConfig<'_> {
     fn account(&self) -> ComputerAccount {
         let machine = &self.member.machine;
         ComputerAccount { name: machine.account.clone(), domain: machine.netbios.clone() }

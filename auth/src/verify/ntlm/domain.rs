@@ -22,7 +22,7 @@ use tokio::{
 
 use super::{
     Key, NtlmError, TargetNames,
-    channel_config::Road,
+    channel_config::MachineChannelConfig,
     forwarder::{NetlogonForwarder, forward_request},
     status,
 };
@@ -195,13 +195,15 @@ impl NtlmDomain {
             return mock(logon);
         }
         let membership = self.require_membership()?;
-        let channel = Road { ctx, binder: &self.binder, member: &membership.member };
+        let channel =
+            MachineChannelConfig { ctx, binder: &self.binder, member: &membership.member };
         self.client.logon(&channel, logon, limits).await
     }
 
     async fn check_locally(&self, ctx: &AuthContext, reach: Instant) -> Result<String, LogonError> {
         let membership = self.require_membership()?;
-        let channel = Road { ctx, binder: &self.binder, member: &membership.member };
+        let channel =
+            MachineChannelConfig { ctx, binder: &self.binder, member: &membership.member };
         self.client.check(&channel, reach).await.map_err(LogonError::NotSent)
     }
 

@@ -53,8 +53,8 @@ pub(super) struct NodeStatus {
     /// The mailbox moves that the node drives.
     pub(super) moves: Vec<MoveProgress>,
     /// Descriptions of the node's database problems. Earlier releases omit this field.
-    #[serde(default)]
-    pub(super) damages: Vec<String>,
+    #[serde(default, rename = "damages")]
+    pub(super) database_problems: Vec<String>,
 }
 
 impl NodeStatus {
@@ -186,7 +186,7 @@ impl Cluster {
             replicas: join_all(local.iter().map(ReplicaStatus::from_store)).await,
             peers: self.links.peers(),
             moves: self.moves.progress(),
-            damages: self.database_problems(),
+            database_problems: self.database_problems(),
         }
     }
 

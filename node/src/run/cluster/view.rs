@@ -48,7 +48,7 @@ impl Cluster {
                 .map(|s| self.store_view(s, &statuses))
                 .collect(),
             moves: self.unfinished_moves(&statuses),
-            planned: self.planned(&statuses),
+            planned: self.planned(),
             authority: self.ca_view(&nodes, &statuses),
             recovery: self.recovery_status(),
             warnings: Vec::new(),
@@ -98,7 +98,7 @@ impl Cluster {
             Some(format!("{} acknowledges nothing: {}", group.name, group.failed.as_ref()?))
         });
         let mut problems: Vec<String> = failed.collect();
-        problems.extend(status.into_iter().flat_map(|status| status.damages.clone()));
+        problems.extend(status.into_iter().flat_map(|status| status.database_problems.clone()));
         if status.is_some_and(NodeStatus::is_disk_full) {
             problems.push("its disk is full".into());
         }
@@ -168,9 +168,8 @@ impl Cluster {
         }
     }
 
-    fn planned(&self, statuses: &NodeStatuses) -> Vec<PlannedAction> {
+    fn planned(&self) -> Vec<PlannedAction> {
         // Only the cluster controller has planned actions. The list is empty on other nodes.
-        let _ = statuses;
         let planned = self.planned.lock();
         let action = |(action, reason): &(String, String)| PlannedAction {
             action: action.clone(),

@@ -147,13 +147,12 @@ impl MoveRunner {
     /// the directory follow.
     async fn due_moves(&self) -> Vec<DueMove> {
         let (led_stores, registry) = ((self.inner.led_stores)(), &self.inner.registry);
-        let is_bereft = |request: &MoveRequest| self.has_lost_store(request);
         let mut seen = HashSet::new();
         let mut due = Vec::new();
         for store in &led_stores {
             for request in self.started_moves(*store).await {
                 let status = registry.status(request.id);
-                let cleanup_only = is_bereft(&request)
+                let cleanup_only = self.has_lost_store(&request)
                     || !matches!(status, MoveStatus::Pending | MoveStatus::Unknown);
                 if seen.insert(request.id) {
                     due.push(DueMove { request, leading_store: *store, cleanup_only });
@@ -161,7 +160,7 @@ impl MoveRunner {
             }
         }
         for request in registry.open_moves() {
-            let cleanup_only = is_bereft(&request);
+            let cleanup_only = self.has_lost_store(&request);
             // If a store is lost, the leader of the mailbox's current store finishes the move.
             let leading_store =
                 if cleanup_only { registry.home(request.mailbox) } else { Some(request.from) };
