@@ -13,7 +13,7 @@ use crate::{
 
 /// Returns `changes` together with the routing changes that they imply. They are ordered so that,
 /// if only some are applied, mail is delivered locally instead of to a server from which nothing is
-/// fetched any more.
+/// fetched any more. For the same reason, the users of an unreadable migration are routed locally.
 pub(crate) fn with_routing_changes(directory: &Directory, changes: Vec<Change>) -> Vec<Change> {
     let stored = directory.documents(DocumentSpace::Migration, &[]);
     let mut after: BTreeMap<&[u8], Option<&str>> =
