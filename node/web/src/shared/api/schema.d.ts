@@ -123,8 +123,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Exports all results of a search, with envelopes and hashes. The audit log records the query
-         *     first and the fingerprint at the end.
+         * Exports all results of a search, with envelopes and hashes. The audit log records the query when
+         *     the export starts, and the export's fingerprint (the hash of its checksum file) when it ends.
          */
         get: operations["export_archive"];
         put?: never;
@@ -146,8 +146,8 @@ export interface paths {
         get: operations["list_holds"];
         put?: never;
         /**
-         * Places a hold. Mail that it covers is not erased by archive retention, by retention policies or
-         *     from recoverable items.
+         * Places a hold on mail. Mail under a hold is not erased when its archive retention ends, when a
+         *     retention policy expires it, or when it expires from recoverable items.
          */
         post: operations["place_hold"];
         delete?: never;
@@ -477,7 +477,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Requests a backup now. The backup has finished when the plan's `asked` field stops listing it. */
+        /**
+         * Requests an immediate backup. The backup has finished when it is no longer listed in the plan's
+         *     `asked` field, which holds the pending requests.
+         */
         post: operations["run_backup_plan"];
         delete?: never;
         options?: never;
@@ -494,7 +497,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Makes this cluster the one that writes to the backup target, in place of the previous cluster. */
+        /**
+         * Takes over a backup target, so that this cluster writes to it in place of the cluster that used
+         *     it before.
+         */
         post: operations["take_backup_plan_over"];
         delete?: never;
         options?: never;
@@ -655,8 +661,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Admits the node that is waiting with an invite. The node repeats its join request within
-         *     seconds.
+         * Approves the node that is waiting to join with this invite.
+         * @description The node joins when it next retries its join request, which it does within seconds.
          */
         post: operations["admit_node"];
         delete?: never;
@@ -861,8 +867,9 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Registers the service principal names of all hosts with an administrator's credentials, and
-         *     returns those that are still missing.
+         * Registers the service principal names (SPNs) of all hosts in the directory.
+         * @description The request needs the credentials of a directory administrator. The response lists the SPNs that
+         *     are still missing.
          */
         post: operations["set_directory_names"];
         delete?: never;
@@ -1613,7 +1620,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the owners of files at the sources of a migration. IMAP servers cannot list their users. */
+        /**
+         * Lists the users whose data is found in the file sources of a migration.
+         * @description IMAP sources are not included, because IMAP cannot list a server's users.
+         */
         get: operations["find_movers"];
         put?: never;
         post?: never;
@@ -1687,7 +1697,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Requests one run. The users are shown as waiting or working until it ends. */
+        /**
+         * Requests a single migration run: a survey, a dry run or a copy.
+         * @description The selected users are shown as waiting or working until the run ends.
+         */
         post: operations["run_movers"];
         delete?: never;
         options?: never;
@@ -2026,8 +2039,9 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns what other servers report about the local domains: which hosts send mail in their name,
-         *     and whether connections were encrypted.
+         * Returns the reports that other servers have sent about the local domains.
+         * @description The reports show which hosts send mail in the name of these domains, and whether connections
+         *     were encrypted.
          */
         get: operations["mail_reports"];
         put?: never;
@@ -2802,8 +2816,8 @@ export interface paths {
         };
         get?: never;
         /**
-         * Subscribes to or unsubscribes from another user's folder or, with folder 0, the calendar of a
-         *     room.
+         * Subscribes to or unsubscribes from a shared folder or a room's calendar.
+         * @description For a room, give 0 as the folder.
          */
         put: operations["subscribe"];
         post?: never;
@@ -3112,8 +3126,10 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns the initial data of the web UI. The UI requests it after signing in, and when it was
-         *     opened by a link on another site, because such a request carries no cookie.
+         * Returns the initial data of the web UI.
+         * @description The data is normally embedded in the page. The UI requests it after sign-in, and after following
+         *     a link from another site, because the browser then requested the page without the session
+         *     cookie.
          */
         get: operations["start"];
         put?: never;
@@ -4210,7 +4226,7 @@ export interface components {
             /** @description `Administrator`, `user@domain` or `DOMAIN\user`. */
             user: string;
         };
-        /** @description The node to admit. */
+        /** @description The approval of a node that is waiting to join. */
         AdmitInput: {
             /** @description The node's fingerprint, as shown in the invite's `waiting` field. */
             fingerprint: string;
@@ -4400,7 +4416,8 @@ export interface components {
         ArchiveFound: {
             /**
              * Format: int32
-             * @description The number of records that were skipped because they have been altered.
+             * @description The number of archive records that were skipped because they have been altered since they
+             *     were written.
              */
             damaged: number;
             /** @description The messages, newest first. */
@@ -4439,7 +4456,11 @@ export interface components {
             /** @description The domain name; null for all domains without a scope of their own. */
             domain?: string | null;
         };
-        /** @description A record that is never erased, and whose hash covers all earlier records. */
+        /**
+         * @description A seal, with which later tampering with an archive volume can be detected.
+         *
+         *     It identifies a record that is never erased and whose hash covers all earlier records.
+         */
         ArchiveSeal: {
             /** @description The BLAKE3 hash of the record. */
             hash: string;
@@ -4449,7 +4470,7 @@ export interface components {
              */
             number: number;
         };
-        /** @description The mail that one store accepted in one month. */
+        /** @description An archive volume, which holds the mail that one store accepted in one month. */
         ArchiveVolume: {
             /**
              * Format: int64
@@ -4471,7 +4492,7 @@ export interface components {
             messages: number;
             /** @description The month, such as `2026-12`. */
             month: string;
-            /** @description The problem that was found when the volume was due to be sealed. */
+            /** @description The problem that verification found when the volume was due to be sealed, if any. */
             problem: string;
             seal?: components["schemas"]["ArchiveSeal"] | null;
             /**
@@ -4763,8 +4784,10 @@ export interface components {
             point?: components["schemas"]["RestorePoint"] | null;
         };
         /**
-         * @description Which restore points are kept. Only days, weeks and months that have a restore point are
-         *     counted, so none expires while no backups are made.
+         * @description The retention policy for restore points.
+         *
+         *     Only days, weeks and months that have a restore point are counted, so no restore point expires
+         *     while backups are not running.
          */
         BackupRetention: {
             /**
@@ -4848,7 +4871,10 @@ export interface components {
         };
         /** @description An alert about a backup plan. */
         BackupTrouble: {
-            /** @description Whether mail lacks a backup that it should have. */
+            /**
+             * @description Whether the alert is critical: a backup has failed, is incomplete or is overdue, or a
+             *     restore test has failed and no repair has followed.
+             */
             grave: boolean;
             /** @description A key that stays the same for the same problem. Administrators get one notification per key. */
             key: string;
@@ -5008,7 +5034,10 @@ export interface components {
         CalendarImport: {
             /** @description The number of existing entries that were replaced by a newer version. */
             changed: number;
-            /** @description The number of entries that remained when time ran out. Import the file again to continue. */
+            /**
+             * @description The number of entries that were not processed before the time limit. Import the file again
+             *     to continue.
+             */
             left: number;
             /** @description The number of events, tasks, notes or contacts that were added. */
             new: number;
@@ -5097,9 +5126,9 @@ export interface components {
         };
         /** @description Accounts to select or deselect. */
         ChooseInput: {
-            /** @description Login name, address, name, key or distinguished name of each. */
+            /** @description The entries, each given by login name, address, name, key or distinguished name. */
             entries: string[];
-            /** @description Deselects the accounts. */
+            /** @description Whether to deselect the accounts instead of selecting them. */
             remove?: boolean;
         };
         /** @description The mapping of one class of entries. */
@@ -5341,7 +5370,7 @@ export interface components {
             kind: "promote";
             /**
              * Format: int64
-             * @description The node of the learner.
+             * @description The node that holds the non-voting replica.
              */
             node: number;
             /**
@@ -5412,7 +5441,7 @@ export interface components {
             kind: "transfer";
             /**
              * Format: int64
-             * @description The node.
+             * @description The node that becomes the leader.
              */
             node: number;
             /**
@@ -5463,7 +5492,8 @@ export interface components {
             node: number;
             /**
              * Format: double
-             * @description The seeding progress in percent; null if the replica is not being seeded.
+             * @description The progress of the initial copy (seeding) in percent; null if the replica is not being
+             *     seeded.
              */
             progress?: number | null;
             /** @description Whether the replica responds to the leader. */
@@ -5513,7 +5543,7 @@ export interface components {
         ClusterStore: {
             /**
              * Format: int64
-             * @description Size in bytes, bodies included.
+             * @description The size of the store in bytes, including message bodies.
              */
             bytes: number;
             /**
@@ -5552,14 +5582,20 @@ export interface components {
             /** @description The code. */
             code: string;
         };
-        /** @description A user, group or room. In a share, it can also be all users of one domain or of all domains. */
+        /**
+         * @description A user, group or room. In a share, it can also stand for all users of one domain or of all
+         *     domains.
+         */
         ColleagueView: {
             /**
              * Format: uuid
              * @description The ID of the account or domain; the nil UUID for all domains.
              */
             id: string;
-            /** @description The address, the name if there is no address, `@domain` or `anyone`. */
+            /**
+             * @description The account's address, or its name if it has no address. It is `@domain` for all users of a
+             *     domain, and `anyone` for all users.
+             */
             mail: string;
             /** @description The display name. */
             name: string;
@@ -5612,8 +5648,8 @@ export interface components {
         /** @description The result of reporting a misclassified message. */
         Correction: {
             /**
-             * @description The authenticated author address, which can be added to an allow list. It is empty if there
-             *     is none or an allow list would not have helped.
+             * @description The authenticated author address, which can be added to an allow list. It is empty if the
+             *     author is not authenticated, or if an allow list would not have changed the classification.
              */
             author: string;
             /** @description The recipients' domains, whose allow lists apply. */
@@ -5740,8 +5776,8 @@ export interface components {
         /** @description The connection settings of a directory. */
         DirectoryPlace: {
             /**
-             * @description The certificates to trust (PEM): CA certificates, or exactly those that the controllers
-             *     present. If empty, the system's CAs are used.
+             * @description The certificates to trust, in PEM format: either CA certificates or the controllers' own
+             *     certificates. If empty, the system's CAs are used.
              */
             ca?: string;
             /**
@@ -5781,11 +5817,17 @@ export interface components {
             name: string;
             /** @description Whether the record is required for mail to work or to be trusted by other servers. */
             needed: boolean;
-            /** @description `right`, `missing`, `wrong`, or `unknown` where no name server answers. */
+            /**
+             * @description The result of the check: `right`, `missing`, `wrong`, or `unknown` if no name server
+             *     responded.
+             */
             state: string;
             /** @description The purpose of the record, or what is wrong with it. */
             text: string;
-            /** @description The expected value; empty if only the owner of the address knows it. */
+            /**
+             * @description The expected value; empty if the server cannot determine it, as for a host's public IP
+             *     address.
+             */
             value: string;
         };
         /** @description The DNS records that a domain needs. */
@@ -5913,7 +5955,7 @@ export interface components {
             /** @description `ok`, `warning` or `failed`. */
             verdict: string;
         };
-        /** @description An owner of files at a migration source. */
+        /** @description A person whose files were found at a migration source. */
         FoundOwner: {
             /** @description The name at the source. */
             login: string;
@@ -6015,7 +6057,7 @@ export interface components {
              * @description The hold ID.
              */
             id: string;
-            /** @description Whether the hold also covers a mailbox. */
+            /** @description Whether the hold also protects mail in mailboxes, in addition to the archive. */
             mailbox: boolean;
             /** @description The reason for the hold. */
             reason: string;
@@ -6160,7 +6202,7 @@ export interface components {
              * @description The mail domain into which accounts are mapped. The default is the primary domain.
              */
             mail_domain?: string | null;
-            /** @description Host names that clients use besides those of the nodes. */
+            /** @description Host names by which clients reach the cluster, in addition to the nodes' own names. */
             names?: string[];
             /**
              * @description The container, as a distinguished name or relative to the domain. If empty, the domain's
@@ -6336,8 +6378,8 @@ export interface components {
              */
             id: string;
             /**
-             * @description The address of the removed user. If `removed` is null, this is inferred from the messages,
-             *     or else it is the ID.
+             * @description The address of the removed user. If `removed` is null, the address is inferred from the
+             *     messages; if that fails, the field holds the ID.
              */
             mail: string;
             /**
@@ -6349,14 +6391,15 @@ export interface components {
             name: string;
             /**
              * Format: int64
-             * @description When the user was removed, in milliseconds since the Unix epoch; missing for a mailbox that was found in a store.
+             * @description When the user was removed, in milliseconds since the Unix epoch; missing for an orphaned
+             *     mailbox, which was found in a store without an account.
              */
             removed?: number | null;
             successor?: components["schemas"]["SuccessorView"] | null;
         };
         /** @description A request to create service keys. */
         KeysInput: components["schemas"]["AdministratorInput"] & {
-            /** @description Host names that clients use besides those of the nodes. */
+            /** @description Host names by which clients reach the cluster, in addition to the nodes' own names. */
             names?: string[];
             /** @description Whether existing keys are replaced. Tickets for the previous keys are then rejected. */
             replace?: boolean;
@@ -6398,13 +6441,13 @@ export interface components {
         LeaveInput: {
             by?: components["schemas"]["AdministratorInput"] | null;
             /**
-             * @description Disables the source but keeps it, and leaves its accounts unchanged. Otherwise the accounts
-             *     are disabled and keep their mail.
+             * @description Whether to keep the source, disabled, and leave its accounts unchanged. Otherwise the
+             *     accounts are disabled and keep their mail.
              */
             keep_source?: boolean;
         };
         /**
-         * @description How mail for a leaver is handled.
+         * @description How mail is handled for a leaver, that is, a user who is disabled or has expired.
          * @enum {string}
          */
         LeaverChoice: "domain" | "keep" | "forward" | "reject";
@@ -6428,7 +6471,7 @@ export interface components {
             copy: boolean;
             /** @description A description of the effective handling. */
             holds: string;
-            /** @description The handling that is set at this level. */
+            /** @description The handling that is set on this user or domain itself. */
             mail: components["schemas"]["LeaverChoice"];
             /** @description Whether the domain allows mail for leavers to be forwarded to external addresses. */
             outside: boolean;
@@ -6484,8 +6527,8 @@ export interface components {
              */
             messages: number;
             /**
-             * @description The event, such as `accepted` or `sent`, or `junk`. The events `refused`, `postponed` and
-             *     `junk` are also counted by cause, as in `refused:virus`.
+             * @description The counted event, such as `accepted`, `sent` or `junk`. The events `refused`, `postponed`
+             *     and `junk` are also counted by cause, as in `refused:virus`.
              * @default
              */
             what: string;
@@ -6497,7 +6540,10 @@ export interface components {
         };
         /** @description The mail folders of a mailbox, and the rights that apply to the whole mailbox. */
         MailFolderList: {
-            /** @description The shares that cover all folders of every kind, which use the folder ID 0. */
+            /**
+             * @description The shares that cover the whole mailbox, including calendars and address books. They use the
+             *     folder ID 0.
+             */
             all: components["schemas"]["ShareView"][];
             /** @description The owner's delegates, or the members of a shared mailbox. */
             deputies: components["schemas"]["ColleagueView"][];
@@ -6523,7 +6569,7 @@ export interface components {
             /** @description The users and groups with whom the folder is shared. */
             shares: components["schemas"]["ShareView"][];
         };
-        /** @description Totals from the reports of other servers. */
+        /** @description Totals from the DMARC and TLS reports that other servers have sent. */
         MailReport: {
             /**
              * @description The subject of the report: `senders` for hosts that send mail in the domain's name, or
@@ -6733,12 +6779,12 @@ export interface components {
             joined: number;
             /**
              * Format: int32
-             * @description Version of the key.
+             * @description The current Kerberos key version number.
              */
             key_version: number;
             /** @description The service principal names that could not be registered because of insufficient rights. */
             missing: string[];
-            /** @description The entries of `hosts` that are not nodes. */
+            /** @description The entries of `hosts` that are not the host names of nodes. */
             names: string[];
             /** @description NetBIOS name of the domain. */
             netbios: string;
@@ -6790,7 +6836,7 @@ export interface components {
              */
             host: string;
             /**
-             * @description The message's id in the logs, the same from acceptance to sending.
+             * @description The message's ID in the logs, which stays the same from acceptance to delivery.
              * @default
              */
             id: string;
@@ -6837,9 +6883,9 @@ export interface components {
              */
             user: string;
             /**
-             * @description The event: `accepted`, `refused` or `postponed` on receipt; `sorted` or `discarded` by a
-             *     mailbox's rules; then `delivered`, `sent`, `deferred` or `failed`; or `corrected` by an
-             *     administrator.
+             * @description The event type. On receipt it is `accepted`, `refused` or `postponed`. A mailbox's rules
+             *     produce `sorted` or `discarded`. Delivery produces `delivered`, `sent`, `deferred` or
+             *     `failed`. An administrator's spam correction is `corrected`.
              * @default
              */
             what: string;
@@ -6916,8 +6962,8 @@ export interface components {
         /** @description A migration to create or update. */
         MigrationInput: {
             /**
-             * @description For each origin, the administrator's password or the secret of its storage location. `null`
-             *     keeps the stored value for the same address.
+             * @description One secret for each source in `origins`: the administrator's password, or the secret of the
+             *     storage location. `null` keeps the secret that is stored for the same address.
              */
             passwords?: (string | null)[];
             /** @description The migration settings. */
@@ -7327,14 +7373,17 @@ export interface components {
              */
             short_names?: boolean;
         };
-        /** @description A run to start. */
+        /** @description A migration run to start. */
         MoversRun: {
             /** @description The kind of run. */
             job: components["schemas"]["MigrationJob"];
             /** @description The users to process. The default is all users. */
             users?: string[] | null;
         };
-        /** @description The users to switch over. If neither `users` nor `domain` is given, all users are switched. */
+        /**
+         * @description The users whose mail delivery is switched from the old server to this one. If neither `users`
+         *     nor `domain` is given, all users are switched.
+         */
         MoversSwitch: {
             /**
              * @description Switches the users back to the old server.
@@ -7360,7 +7409,10 @@ export interface components {
         };
         /** @description A request to register service principal names. */
         NamesInput: components["schemas"]["AdministratorInput"] & {
-            /** @description Host names that clients use besides those of the nodes. If omitted, they are unchanged. */
+            /**
+             * @description Host names by which clients reach the cluster, in addition to the nodes' own names. If
+             *     omitted, they are unchanged.
+             */
             names?: string[] | null;
         };
         /** @description The contents of a network group. */
@@ -7399,11 +7451,14 @@ export interface components {
             /** @description The password to enter in the client. */
             password: string;
         };
-        /** @description A new invite, shown once. */
+        /** @description A new invite for a node to join the cluster. Its code is shown only once. */
         NewInvite: {
-            /** @description The addresses in the code. The new node must be able to reach one of them. */
+            /**
+             * @description The cluster addresses that the code contains. The new node must be able to reach one of
+             *     them.
+             */
             addresses: string[];
-            /** @description The code. Anyone who has it can join one node until it expires. */
+            /** @description The invite code. Anyone who has it can add one node to the cluster until the invite expires. */
             code: string;
             /**
              * Format: int64
@@ -7440,7 +7495,7 @@ export interface components {
             /** @description The URI to scan as a QR code. */
             uri: string;
         };
-        /** @description Releases of one node. */
+        /** @description The installed releases and the update status of one node. */
         NodeUpdate: {
             /** @description Whether the node is an appliance, which updates itself. */
             appliance: boolean;
@@ -7455,9 +7510,15 @@ export interface components {
              * @description The node ID.
              */
             node: number;
-            /** @description How to update the node if it is not an appliance, or why it reports nothing. */
+            /**
+             * @description Instructions for updating the node if it is not an appliance, or the reason why the node
+             *     reports no status.
+             */
             note: string;
-            /** @description Whether the running release is still on trial. */
+            /**
+             * @description Whether the running release is still on trial. The node returns to the previous release
+             *     unless the new one passes its health checks.
+             */
             on_trial: boolean;
             /** @description The running release or server version; empty if the node is not responding. */
             running: string;
@@ -7506,7 +7567,7 @@ export interface components {
         };
         /** @description A request to change the cluster. */
         OrderInput: {
-            /** @description Returns the plan without carrying it out. */
+            /** @description Whether to return the plan without carrying it out. */
             dry_run?: boolean;
             /** @description The command to run. */
             order: components["schemas"]["ClusterOrder"];
@@ -7889,8 +7950,9 @@ export interface components {
         /** @description The networks, services and users to which a proxy grant is restricted. */
         ProxyInput: {
             /**
-             * @description The users, and the groups whose direct or nested members, the account may act as. If
-             *     `domains` is also empty, it may act as any user.
+             * @description The users and groups whose identity the account may assume; a group stands for its direct
+             *     and nested members. If this list and `domains` are both empty, the account may act as any
+             *     user.
              */
             accounts?: string[];
             /** @description The domains whose users the account may act as. */
@@ -7908,8 +7970,8 @@ export interface components {
             /** @description The names of `accounts` in the same order; an empty string for a removed account. */
             account_names: string[];
             /**
-             * @description The users, and the groups whose members, the account may act as. If `domains` is also empty,
-             *     it may act as any user.
+             * @description The users and groups whose identity the account may assume; a group stands for its members.
+             *     If this list and `domains` are both empty, the account may act as any user.
              */
             accounts: string[];
             /** @description The names of `domains` in the same order; an empty string for a removed domain. */
@@ -7934,8 +7996,8 @@ export interface components {
         PublicFoldersView: {
             /**
              * Format: uuid
-             * @description The ID of the user whose `folders` and `calendars` are the public folders; null until they
-             *     are set up.
+             * @description The ID of the account that owns the public folders; null until they are set up. Use this ID
+             *     with the `folders` and `calendars` operations of users.
              */
             mailbox?: string | null;
         };
@@ -8097,7 +8159,7 @@ export interface components {
              *     tested.
              */
             domain?: string | null;
-            /** @description An external address. No mail is sent to it. */
+            /** @description The external recipient address to test with. No mail is sent to it. */
             recipient: string;
         };
         /** @description A relay host, without its password. */
@@ -8144,7 +8206,10 @@ export interface components {
             limit?: string | null;
             /** @description Whether the domain is local. */
             local_domain: boolean;
-            /** @description The addresses encountered that belonged to removed users with retained mailboxes. */
+            /**
+             * @description The addresses found during the resolution that belonged to removed users whose mailboxes are
+             *     retained.
+             */
             removed_users: components["schemas"]["DeadTarget"][];
             /** @description The resolution steps, in order. */
             steps: components["schemas"]["StepView"][];
@@ -8365,9 +8430,12 @@ export interface components {
              * @description Restore into the mailbox of this account instead of the original mailbox.
              */
             to?: string | null;
-            /** @description The folder name for `beside`, instead of `Restored <date>`. */
+            /**
+             * @description The name of the new folder that the `beside` mode restores into. The default is `Restored
+             *     <date>`.
+             */
             under?: string | null;
-            /** @description How existing items are treated. */
+            /** @description The restore mode, which determines how existing items are treated. */
             way?: components["schemas"]["RestoreWay"];
         };
         /** @description Summary of a restore point. */
@@ -8448,7 +8516,7 @@ export interface components {
          */
         RestoreState: "previewing" | "ready" | "running" | "done" | "incomplete" | "failed" | "cancelled";
         /**
-         * @description How existing items are treated.
+         * @description The restore mode, which determines how existing items are treated.
          * @enum {string}
          */
         RestoreWay: "beside" | "missing" | "replace";
@@ -8720,7 +8788,7 @@ export interface components {
             /** @description The total number of shared mailboxes. */
             total: number;
         };
-        /** @description A shared mailbox. It is updated and removed through the user with the same ID. */
+        /** @description A shared mailbox. To update or remove it, use the user operations with the same ID. */
         SharedMailboxView: components["schemas"]["AccountView"] & {
             /** @description The members that were added locally. */
             members: components["schemas"]["ColleagueView"][];
@@ -8786,7 +8854,7 @@ export interface components {
         /** @description A directory entry and how it would be mapped. */
         SourceEntryPreview: {
             account?: components["schemas"]["SourcePreviewEntry"] | null;
-            /** @description Addresses besides the name. */
+            /** @description The account's addresses in addition to `name@domain`. */
             addresses: string[];
             /** @description Distinguished name. */
             dn: string;
@@ -8796,7 +8864,7 @@ export interface components {
             key: string;
             /** @description The login names. */
             login_names: string[];
-            /** @description Direct members that a group lists. */
+            /** @description The number of direct members that a group lists. */
             members: number;
             /** @description Kerberos principals. */
             principals: string[];
@@ -8864,13 +8932,13 @@ export interface components {
         };
         /** @description The accounts that a source would provide. */
         SourcePreview: {
-            /** @description Contacts. */
+            /** @description The number of contacts that would be mapped. */
             contacts: number;
             /** @description The domain controller that responded. */
             controller: string;
-            /** @description Groups. */
+            /** @description The number of groups that would be mapped. */
             groups: number;
-            /** @description Rooms and equipment. */
+            /** @description The number of rooms and pieces of equipment that would be mapped. */
             resources: number;
             /** @description A sample of at most 50 accounts. */
             sample: components["schemas"]["SourcePreviewEntry"][];
@@ -8879,7 +8947,7 @@ export interface components {
              *     restrictions.
              */
             understood: components["schemas"]["SourceFinding"][];
-            /** @description Users that would be mapped. */
+            /** @description The number of users that would be mapped. */
             users: number;
             /** @description Warnings, one sentence each. */
             warnings: string[];
@@ -8969,8 +9037,9 @@ export interface components {
         /** @description The initial data of the web UI. */
         Start: {
             /**
-             * @description The appearance and permissions of the user's domain, or else of the host name.
-             *     Unauthenticated clients get only what the sign-in page shows.
+             * @description The appearance settings and enabled features of the user's domain or, before sign-in, of the
+             *     domain that the requested host name belongs to. Unauthenticated clients get only what the
+             *     sign-in page shows.
              */
             appearance: unknown;
             /** @description The user's webmail preferences. */
@@ -9020,7 +9089,7 @@ export interface components {
             /** @description The suggested remedy. */
             remedy: string;
         };
-        /** @description One step. */
+        /** @description One step in the resolution of an address. */
         StepView: {
             /** @description The address that was looked up. */
             address: string;
@@ -9052,7 +9121,7 @@ export interface components {
             /** @description The reason why the transfer is stalled; empty if it is progressing. */
             problem: string;
         };
-        /** @description A sample of a table decoded with one charset. */
+        /** @description A sample of the table as decoded with one candidate charset. */
         TableReading: {
             /** @description The charset. */
             charset: string;
@@ -9064,14 +9133,14 @@ export interface components {
             /** @description The charset that was used. */
             charset: string;
             /**
-             * @description If several charsets are equally likely, a sample for each, so that the administrator can
-             *     choose.
+             * @description If several charsets are equally likely, this list has a sample for each, so that the
+             *     administrator can choose.
              */
             doubt: components["schemas"]["TableReading"][];
             /** @description The decoded text, for `POST /users/import`. */
             text: string;
         };
-        /** @description One target. */
+        /** @description A final delivery target. */
         TargetView: {
             /** @description The primary address of the mailbox, or the external address. */
             address: string;
@@ -9153,8 +9222,9 @@ export interface components {
             /** @description A description for administrators. */
             description?: string;
             /**
-             * @description Comma-separated parts, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00` or
-             *     `2026-12-24 - 2027-01-01`. If both dates and other parts are given, one of each must match.
+             * @description Comma-separated intervals, such as `Mon-Fri 08:00-18:00`, `weekend`, `Fri 18:00 - Mon 08:00`
+             *     or `2026-12-24 - 2027-01-01`. If both date intervals and weekly intervals are given, a time
+             *     must fall within one of each kind.
              */
             times: string;
         };
@@ -9255,9 +9325,12 @@ export interface components {
             items: number;
             /** @description The Message-ID, for a message. */
             message_id: string;
-            /** @description The name that the client reported, if any. */
+            /** @description The name by which the client application identified itself, if any. */
             program: string;
-            /** @description `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty for the server. */
+            /**
+             * @description The protocol that was used: `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty if the server
+             *     itself acted.
+             */
             protocol: string;
             /** @description The sender, for a message. */
             sender: string;
@@ -9508,7 +9581,10 @@ export interface components {
         };
         /** @description A user. */
         UserView: components["schemas"]["AccountView"] & {
-            /** @description Whether that restriction applies, either directly or through a group. */
+            /**
+             * @description Whether the user is restricted to mail within the user's own domain, either directly or
+             *     through a group.
+             */
             effective_own_domain_only: boolean;
             /** @description The rights including those from groups. */
             effective_rights: components["schemas"]["RightsName"];
@@ -10041,9 +10117,9 @@ export interface operations {
     export_archive: {
         parameters: {
             query?: {
-                /** @description Accepted from this time on, in milliseconds since the Unix epoch. */
+                /** @description Matches mail accepted at or after this time, in milliseconds since the Unix epoch. */
                 since?: number;
-                /** @description Accepted before this time. */
+                /** @description Matches mail accepted before this time. */
                 before?: number;
                 /** @description Matches the envelope sender, the From header or the authenticated user. */
                 sender?: string;
@@ -10058,8 +10134,8 @@ export interface operations {
                 /** @description `in`, `out`, `internal` or `relayed`. */
                 direction?: string;
                 /**
-                 * @description A user who has the right to search. This is only for a node's command line, which has no
-                 *     such right of its own.
+                 * @description The user on whose behalf to search, who must have the right to search the archive. Only a
+                 *     node's command line uses this parameter, because it has no such right of its own.
                  */
                 by?: string;
             };
@@ -10180,9 +10256,9 @@ export interface operations {
     search_archive: {
         parameters: {
             query?: {
-                /** @description Accepted from this time on, in milliseconds since the Unix epoch. */
+                /** @description Matches mail accepted at or after this time, in milliseconds since the Unix epoch. */
                 since?: number;
-                /** @description Accepted before this time. */
+                /** @description Matches mail accepted before this time. */
                 before?: number;
                 /** @description Matches the envelope sender, the From header or the authenticated user. */
                 sender?: string;
@@ -10201,8 +10277,8 @@ export interface operations {
                 /** @description The maximum number of messages, up to 200. The default is 50. */
                 limit?: number;
                 /**
-                 * @description A user who has the right to search. This is only for a node's command line, which has no
-                 *     such right of its own.
+                 * @description The user on whose behalf to search, who must have the right to search the archive. Only a
+                 *     node's command line uses this parameter, because it has no such right of its own.
                  */
                 by?: string;
             };
@@ -10235,8 +10311,8 @@ export interface operations {
         parameters: {
             query?: {
                 /**
-                 * @description A user who has the right to search. This is only for a node's command line, which has no
-                 *     such right of its own.
+                 * @description The user on whose behalf to search, who must have the right to search the archive. Only a
+                 *     node's command line uses this parameter, because it has no such right of its own.
                  */
                 by?: string;
             };
@@ -10271,8 +10347,8 @@ export interface operations {
         parameters: {
             query?: {
                 /**
-                 * @description A user who has the right to search. This is only for a node's command line, which has no
-                 *     such right of its own.
+                 * @description The user on whose behalf to search, who must have the right to search the archive. Only a
+                 *     node's command line uses this parameter, because it has no such right of its own.
                  */
                 by?: string;
             };
@@ -10485,7 +10561,10 @@ export interface operations {
             query?: {
                 /** @description The `next` value of the previous response. Omit it for the first part. */
                 after?: number;
-                /** @description An externally stored seal that must still be valid: its record number, a colon and its hash. */
+                /**
+                 * @description A seal that you stored elsewhere, in the form `number:hash`. The volume must still match it,
+                 *     which detects tampering since the seal was made.
+                 */
                 seal?: string;
             };
             header?: never;
@@ -11803,8 +11882,8 @@ export interface operations {
         parameters: {
             query?: {
                 /**
-                 * @description Rejects tickets for previous keys immediately, for example after a compromise. Clients then
-                 *     need new tickets.
+                 * @description Rejects Kerberos tickets that were issued for previous keys immediately, for example after a
+                 *     compromise. Clients then need new tickets.
                  */
                 now?: boolean;
             };
