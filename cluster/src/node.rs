@@ -99,7 +99,7 @@ impl Node {
         Ok(Self { inner })
     }
 
-    /// Returns the highest level that this node supports.
+    /// Returns the highest cluster level (the version of the commands) that this node supports.
     pub fn level(&self) -> u32 {
         self.inner.options.level
     }

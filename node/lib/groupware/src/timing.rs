@@ -98,7 +98,8 @@ pub(crate) struct Timing {
 }
 
 impl Timing {
-    /// Returns whether anything other than the excluded instances differs.
+    /// Returns whether two timings differ in start, duration or recurrence. Their lists of excluded
+    /// instances are not compared.
     pub(crate) fn differs_from(&self, other: &Self) -> bool {
         self.start != other.start
             || !self.has_same_duration(other)

@@ -33,7 +33,8 @@ pub(crate) struct VlvCacheKey {
     pub(crate) language: String,
     /// The bound user, if the result depends on the user. Otherwise all users share the list.
     pub(crate) viewer: Option<AccountId>,
-    /// The version of the viewer's personal contacts in the list.
+    /// The id, validity and modseq of each of the viewer's personal address books, so that a change
+    /// to the contacts changes the key.
     pub(crate) contacts: Vec<(FolderId, u32, ModSeq)>,
     /// The domain to which the list is restricted, if any.
     pub(crate) domain: Option<DomainId>,

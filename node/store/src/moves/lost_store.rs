@@ -64,7 +64,8 @@ impl MoveDriver {
             SurvivingCopy::Inactive(text) => (text, true),
         };
         let text = format!("store {} was lost while the mailbox was moving: {text}", lost.0);
-        // Notify first, because the missing data cannot be determined once the mailbox is active.
+        // The administrators are notified before `Salvage` activates the surviving copy, because the
+        // lost data cannot be determined afterwards.
         context.registry.notify_admins(request.mailbox, text.clone()).await;
         self.mark_failed(status, text).await?;
         if is_inactive {

@@ -180,8 +180,8 @@ impl SmtpConnection {
         }
     }
 
-    /// Reads from the client. Returns `None` after notifying the session of a timeout, a revocation
-    /// or a shutdown.
+    /// Reads from the client. If the read times out, the client's authentication is revoked or the
+    /// server shuts down, this method notifies the session and returns `None`.
     async fn read(
         &mut self,
         stream: &mut Box<dyn Stream>,

@@ -141,8 +141,9 @@ impl BackupPlans {
     pub(super) fn next_scheduled(&self, plan: &BackupPlan, state: &PlanState) -> Option<Timestamp> {
         let now = self.env.clock.now();
         let last = state.last_good.as_ref().map_or(plan.since, |good| good.at.max(plan.since));
-        // A time more than a day in the future is ignored. It stems from a clock that was far
-        // ahead, and would otherwise postpone all backups until then.
+        // If `last` is more than a day in the future, it stems from a clock that was far ahead and
+        // would postpone all backups. The schedule then starts from the last successful backup or,
+        // if that has no plausible time either, from a week ago.
         let is_ahead = |at: Timestamp| at.0 > now.0 + DAY;
         let last = match state.last_good.as_ref().map(|good| good.at).filter(|at| !is_ahead(*at)) {
             sane if is_ahead(last) => sane.unwrap_or(Timestamp(now.0.saturating_sub(7 * DAY))),
