@@ -25,10 +25,12 @@ fn run(command: &mut Command, what: &str) -> Result<()> {
 
 /// Linux divides processor time among sessions first, and then among their threads. Without a session
 /// of its own, Playwright's one thread would compete with dozens of busy threads of other tests.
+/// Signals for the test do not reach that session, so the kernel ends Node when the test is killed.
 fn scenarios(file: &str) -> Command {
     let mut command = Command::new("setsid");
     command
-        .args(["--wait", "node", "--test", "--test-concurrency=1", "--test-timeout=600000", file])
+        .args(["--wait", "setpriv", "--pdeathsig", "TERM", "node"])
+        .args(["--test", "--test-concurrency=1", "--test-timeout=600000", file])
         .current_dir(folder());
     command
 }
