@@ -93,7 +93,7 @@ struct DomainZone<'a> {
 }
 
 impl<'a> DomainZone<'a> {
-    fn expect(
+    fn record(
         &self,
         name: String,
         kind: &'static str,
@@ -114,7 +114,7 @@ impl<'a> DomainZone<'a> {
             found.iter().any(|mx| hosts.iter().any(|host| mx.ends_with(&format!(" {host}"))))
         };
         let all: Vec<String> = hosts.iter().map(|host| format!("10 {host}")).collect();
-        let mx = self.expect(
+        let mx = self.record(
             self.name.to_owned(),
             "MX",
             all.join("\n"),
@@ -150,7 +150,7 @@ impl<'a> DomainZone<'a> {
                 let name = format!("{}.{own}", record.name);
                 let is_match =
                     |found: &[String]| found.iter().any(|one| strip_formatting(one) == value);
-                let key = self.expect(name, "TXT", record.value, needed, text);
+                let key = self.record(name, "TXT", record.value, needed, text);
                 records.push(key.check(RecordType::TXT, is_match).await);
             }
         }
@@ -166,7 +166,7 @@ impl<'a> DomainZone<'a> {
                     == 1
             }
         };
-        let dmarc = self.expect(
+        let dmarc = self.record(
             format!("_dmarc.{own}"),
             "TXT",
             format!("v=DMARC1; p=none; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
@@ -174,7 +174,7 @@ impl<'a> DomainZone<'a> {
             "What others do with mail that only pretends to be yours. Begin with p=none, and change it to p=quarantine when the reports name nobody but you.",
         );
         records.push(dmarc.check(RecordType::TXT, starts("v=dmarc1")).await);
-        let tls = self.expect(
+        let tls = self.record(
             format!("_smtp._tls.{own}"),
             "TXT",
             format!("v=TLSRPTv1; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
@@ -188,7 +188,7 @@ impl<'a> DomainZone<'a> {
     async fn mta_sts(&self, id: &str) -> Vec<DnsRecord> {
         let mut records = Vec::new();
         let (own, first) = (self.name, self.first_host());
-        let sts = self.expect(
+        let sts = self.record(
             format!("_mta-sts.{own}"),
             "TXT",
             format!("v=STSv1; id={id}"),
@@ -198,7 +198,7 @@ impl<'a> DomainZone<'a> {
         records.push(
             sts.check(RecordType::TXT, |found| found.iter().any(|text| text.contains(id))).await,
         );
-        let host = self.expect(
+        let host = self.record(
             format!("mta-sts.{own}"),
             "CNAME",
             first.to_owned(),
@@ -223,7 +223,7 @@ impl<'a> DomainZone<'a> {
             ("_carddavs", 443, calendars),
         ] {
             let value = format!("0 1 {port} {first}");
-            let service = self.expect(format!("{service}._tcp.{own}"), "SRV", value, false, text);
+            let service = self.record(format!("{service}._tcp.{own}"), "SRV", value, false, text);
             let is_ours = |found: &[String]| {
                 found.iter().any(|one| hosts.iter().any(|host| one.ends_with(host.as_str())))
             };
@@ -231,7 +231,7 @@ impl<'a> DomainZone<'a> {
         }
         for service in ["_caldavs", "_carddavs"] {
             let text = "Where on the server these programs begin (RFC 6764).";
-            let path = self.expect(
+            let path = self.record(
                 format!("{service}._tcp.{own}"),
                 "TXT",
                 DAV_PATH_TXT.to_owned(),
@@ -245,7 +245,7 @@ impl<'a> DomainZone<'a> {
         }
         let host = format!("autoconfig.{own}");
         let text = "Thunderbird and its relatives ask there how to reach the server.";
-        let autoconfig = self.expect(host, "CNAME", first.to_owned(), false, text);
+        let autoconfig = self.record(host, "CNAME", first.to_owned(), false, text);
         records.push(autoconfig.check(RecordType::A, |found| !found.is_empty()).await);
         records
     }
