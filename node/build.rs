@@ -11,7 +11,7 @@ use std::{
 
 const WEB_DIR: &str = "web";
 /// The page of the guide that the web UI displays.
-const GUIDE: &str = "../docs/guide/troubleshooting-sign-on.md";
+const GUIDE: &str = "../docs/reference/sign-in-errors.md";
 /// The oldest Node.js version that can build the web UI. It must match `node/web/package.json`.
 const MIN_NODE_VERSION: (u32, u32) = (20, 19);
 
@@ -60,7 +60,7 @@ fn build_web_ui(source: &Path, pages: &Path) -> Result<()> {
     let _ = fs::remove_dir_all(source);
     let web = source.join("node/web");
     copy_sources(Path::new(WEB_DIR), &web)?;
-    let guide = source.join("docs/guide");
+    let guide = source.join("docs/reference");
     fs::create_dir_all(&guide)?;
     fs::copy(GUIDE, guide.join(Path::new(GUIDE).file_name().unwrap_or_default()))?;
     let npm = |args: &[&str]| run(Command::new("npm").args(args).current_dir(&web));

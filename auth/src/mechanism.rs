@@ -269,8 +269,8 @@ mod tests {
     fn guide_contains_mechanism_table() {
         let table = mechanisms_markdown();
         println!("{table}");
-        let guide = include_str!("../../docs/guide/kerberos.md");
-        assert!(guide.contains(&table), "put this into docs/guide/kerberos.md:\n{table}");
+        let guide = include_str!("../../docs/reference/kerberos.md");
+        assert!(guide.contains(&table), "put this into docs/reference/kerberos.md:\n{table}");
     }
 
     #[test]

@@ -539,7 +539,7 @@ mod tests {
 
     #[test]
     fn settings_table_in_guide_is_up_to_date() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guide/settings.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/settings.md");
         let page = std::fs::read_to_string(path).unwrap();
         let start = page.find("| setting |").unwrap();
         let end = page[start..].find("\n\n").map_or(page.len(), |end| start + end + 1);

@@ -165,7 +165,7 @@ fn mutated_tickets_never_panic() {
 #[test]
 fn the_guide_lists_every_cause_by_its_code() {
     let table = causes_markdown();
-    let guide = include_str!("../../../docs/guide/troubleshooting-sign-on.md");
+    let guide = include_str!("../../../docs/reference/sign-in-errors.md");
     assert!(guide.contains(&table), "put this into the guide:\n{table}");
     let mut codes: Vec<_> = FailureCause::ALL.iter().map(|cause| cause.code()).collect();
     codes.sort();

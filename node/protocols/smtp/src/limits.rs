@@ -67,7 +67,7 @@ mod tests {
     use super::*;
     use posthouse_smtp_proto::Reply;
 
-    const GUIDE: &str = include_str!("../../../../docs/guide/mail-flow.md");
+    const GUIDE: &str = include_str!("../../../../docs/reference/smtp.md");
 
     #[test]
     fn guide_lists_all_limits_replies_and_retry_delays() {

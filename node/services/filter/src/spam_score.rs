@@ -438,7 +438,7 @@ mod tests {
 
     #[test]
     fn guide_lists_all_rules() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/guide/junk.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/spam-filter.md");
         let guide = std::fs::read_to_string(path).unwrap();
         let (before, rest) = guide.split_once("<!-- rules: begin -->\n").unwrap();
         let (table, behind) = rest.split_once("<!-- rules: end -->").unwrap();

@@ -15,7 +15,7 @@ fn replace_table(text: &str, name: &str, table: &str) -> String {
 
 #[test]
 fn the_guide_lists_every_capability_and_every_limit() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/guide/imap.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference/imap.md");
     let text = fs::read_to_string(&path).unwrap();
     let mut capabilities =
         String::from("| capability | told | defined in |\n| --- | --- | --- |\n");
@@ -39,6 +39,6 @@ fn the_guide_lists_every_capability_and_every_limit() {
     }
     assert!(
         fs::read_to_string(&path).unwrap() == expected,
-        "docs/guide/imap.md is out of step: run this test with UPDATE_GUIDE=1"
+        "docs/reference/imap.md is out of step: run this test with UPDATE_GUIDE=1"
     );
 }

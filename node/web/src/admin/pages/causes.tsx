@@ -2,7 +2,7 @@ import { Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useLocation } from "@tanstack/react-router";
 import { useEffect, useState } from "react";
 
-import guide from "../../../../../docs/guide/troubleshooting-sign-on.md?raw";
+import guide from "../../../../../docs/reference/sign-in-errors.md?raw";
 import { Empty } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 
