@@ -37,14 +37,14 @@ async function account(name, viewport = DESK, password = PASSWORD) {
 
 /** Makes an application password in the opened page, and returns it. */
 async function makePassword(page, name, { without = [], proof }) {
-  await page.getByRole("button", { name: "Add an application password" }).click();
-  const dialog = page.getByRole("dialog", { name: "Add an application password" });
-  await dialog.getByLabel("What is it for?").fill(name);
+  await page.getByRole("button", { name: "Add an app password" }).click();
+  const dialog = page.getByRole("dialog", { name: "Add an app password" });
+  await dialog.getByLabel("Device or app").fill(name);
   for (const service of without) await dialog.getByRole("checkbox", { name: service }).uncheck();
   if (proof) await dialog.getByLabel("Your password").fill(proof);
-  await dialog.getByRole("button", { name: "Make it" }).click();
+  await dialog.getByRole("button", { name: "Create" }).click();
   const shown = page.getByRole("dialog", { name, exact: true });
-  const password = await shown.getByLabel("Application password", { exact: true }).innerText();
+  const password = await shown.getByLabel("App password", { exact: true }).innerText();
   await shown.getByRole("button", { name: "Copy" }).waitFor();
   return { password, shown };
 }
@@ -52,11 +52,11 @@ async function makePassword(page, name, { without = [], proof }) {
 test("a user makes and revokes application passwords, with the own password only", async () => {
   const tab = await account("anna");
   const { page } = tab;
-  await page.getByRole("button", { name: "Add an application password" }).click();
-  const dialog = page.getByRole("dialog", { name: "Add an application password" });
-  await dialog.getByLabel("What is it for?").fill("telephone");
+  await page.getByRole("button", { name: "Add an app password" }).click();
+  const dialog = page.getByRole("dialog", { name: "Add an app password" });
+  await dialog.getByLabel("Device or app").fill("telephone");
   await dialog.getByLabel("Your password").fill("not the password");
-  await dialog.getByRole("button", { name: "Make it" }).click();
+  await dialog.getByRole("button", { name: "Create" }).click();
   await dialog.getByRole("alert").waitFor();
   await shot(page, "account-app-password-refused");
   await dialog.getByRole("button", { name: "Close" }).click();
@@ -74,27 +74,27 @@ test("a user makes and revokes application passwords, with the own password only
 
   await row.getByRole("button", { name: "Revoke" }).click();
   await page.getByRole("dialog", { name: "Revoke telephone?" }).getByRole("button", { name: "Revoke" }).click();
-  await page.getByText("There are none.").waitFor();
+  await page.getByText("None.").waitFor();
   await finish(tab);
 });
 
 test("a second factor is turned on with a telephone, asked for at the sign-on, and turned off", async () => {
   const tab = await account("anna", PHONE);
   const { page } = tab;
-  await page.getByRole("button", { name: "Turn it on" }).click();
-  const dialog = page.getByRole("dialog", { name: "Turn the second factor on" });
+  await page.getByRole("button", { name: "Turn on" }).click();
+  const dialog = page.getByRole("dialog", { name: "Set up two-factor authentication" });
   await dialog.getByLabel("Your password").fill(PASSWORD);
   await dialog.getByRole("button", { name: "Continue" }).click();
-  await dialog.getByText("The key as a picture to scan").waitFor({ state: "attached" });
+  await dialog.getByText("QR code with the key").waitFor({ state: "attached" });
   const key = await dialog.getByLabel("Key", { exact: true }).innerText();
   await assertFits(page);
   await shot(page, "account-second-factor");
-  await dialog.getByLabel("Code that the telephone shows now").fill("000000");
-  await dialog.getByRole("button", { name: "Turn it on" }).click();
+  await dialog.getByLabel("Verification code").fill("000000");
+  await dialog.getByRole("button", { name: "Turn on" }).click();
   await dialog.getByRole("alert").waitFor();
-  await dialog.getByLabel("Code that the telephone shows now").fill(codeOf(key));
+  await dialog.getByLabel("Verification code").fill(codeOf(key));
   await page.keyboard.press("Enter");
-  const on = page.getByRole("dialog", { name: "The second factor is on" });
+  const on = page.getByRole("dialog", { name: "Two-factor authentication is on" });
   const codes = (await on.getByLabel("Recovery codes", { exact: true }).innerText()).trim().split("\n");
   assert.equal(codes.length, 10);
   await shot(page, "account-recovery-codes");
@@ -106,27 +106,27 @@ test("a second factor is turned on with a telephone, asked for at the sign-on, a
 
   const other = await open(browser, URL);
   await signOn(other.page, URL, "anna", PASSWORD);
-  await other.page.getByLabel(/Code of your authenticator/).fill(codes[0]);
+  await other.page.getByLabel(/Verification code or recovery/).fill(codes[0]);
   await other.page.keyboard.press("Enter");
   await other.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
   await finish(other);
 
-  await page.getByRole("button", { name: "Turn it off" }).click();
-  const off = page.getByRole("dialog", { name: "Turn the second factor off" });
+  await page.getByRole("button", { name: "Turn off" }).click();
+  const off = page.getByRole("dialog", { name: "Disable two-factor authentication" });
   await off.getByLabel("Your password").fill(PASSWORD);
-  await off.getByLabel(/Code of your authenticator/).fill(codes[1]);
-  await off.getByRole("button", { name: "Turn it off" }).click();
-  await page.getByRole("button", { name: "Turn it on" }).waitFor();
+  await off.getByLabel(/Verification code or recovery/).fill(codes[1]);
+  await off.getByRole("button", { name: "Turn off" }).click();
+  await page.getByRole("button", { name: "Turn on" }).waitFor();
   await finish(tab);
 });
 
 test("whoever signs off everywhere has to sign on again in every browser", async () => {
   const [tab, other] = [await account("anna"), await account("anna")];
-  await tab.page.getByRole("button", { name: "Sign off everywhere" }).click();
-  await tab.page.getByRole("dialog").getByRole("button", { name: "Sign off everywhere" }).click();
-  await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await tab.page.getByRole("button", { name: "Sign out everywhere" }).click();
+  await tab.page.getByRole("dialog").getByRole("button", { name: "Sign out everywhere" }).click();
+  await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await other.page.reload();
-  await other.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await other.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await finish(tab);
   await finish(other);
 });
@@ -134,11 +134,11 @@ test("whoever signs off everywhere has to sign on again in every browser", async
 test("the own password is changed, and this browser goes on", async () => {
   const tab = await account("bob");
   const { page } = tab;
-  await page.getByLabel("Password until now").fill(PASSWORD);
+  await page.getByLabel("Current password").fill(PASSWORD);
   await page.getByLabel("New password", { exact: true }).fill(NEXT_PASSWORD);
-  await page.getByLabel("New password again").fill(NEXT_PASSWORD);
+  await page.getByLabel("Confirm new password").fill(NEXT_PASSWORD);
   await page.getByRole("button", { name: "Change", exact: true }).click();
-  await page.getByText("Your password is changed").waitFor();
+  await page.getByText("Your password has been changed").waitFor();
   await page.reload();
   await page.getByRole("heading", { name: "Your account", level: 1 }).waitFor();
   await finish(tab);
@@ -160,17 +160,17 @@ test("an administrator sees and ends what a user signs on with", async () => {
   await shot(page, "user-sign-on");
   await row.getByRole("button", { name: "Revoke" }).click();
   await page.getByRole("dialog", { name: "Revoke old laptop?" }).getByRole("button", { name: "Revoke" }).click();
-  await dialog.getByText("There are none.").waitFor();
+  await dialog.getByText("None.").waitFor();
 
   const { shown } = await makePassword(page, "scanner", { without: ["Mail (IMAP)", "Mail (POP3)", "Address book"] });
   await shown.getByRole("button", { name: "Close" }).last().click();
   await dialog.getByRole("listitem").filter({ hasText: "scanner" }).getByText("Sending").waitFor();
   await dialog.getByRole("button", { name: "End a lock-out" }).click();
   await dialog.getByText("The account is not locked out.").waitFor();
-  await dialog.getByRole("button", { name: "Sign off everywhere" }).click();
+  await dialog.getByRole("button", { name: "Sign out everywhere" }).click();
   await dialog.getByText("All sessions of the user have ended").waitFor();
   await user.page.reload();
-  await user.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await user.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await finish(user);
   await finish(tab);
 });
@@ -194,10 +194,10 @@ test("whoever must choose a new password is asked for it at the sign-on", async 
   await signOn(user.page, URL, "chen", PASSWORD);
   await user.page.getByText("Your password has expired").waitFor();
   await shot(user.page, "sign-on-expired");
-  const change = user.page.getByRole("button", { name: "Change the password and sign on" });
+  const change = user.page.getByRole("button", { name: "Change password and sign in" });
   const type = async (password) => {
     await user.page.getByLabel("New password", { exact: true }).fill(password);
-    await user.page.getByLabel("New password again").fill(password);
+    await user.page.getByLabel("Confirm new password").fill(password);
     await change.click();
   };
   await type("short");

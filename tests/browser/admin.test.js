@@ -55,7 +55,7 @@ test("a wrong password is refused in plain words, and the right one opens the st
   assert.match(await alert.innerText(), /sign-on failed/i);
   await shot(tab.page, "sign-on-refused");
   await tab.page.getByLabel("Password", { exact: true }).fill(PASSWORD);
-  await tab.page.getByRole("button", { name: "Sign on", exact: true }).click();
+  await tab.page.getByRole("button", { name: "Sign in", exact: true }).click();
   await tab.page.getByRole("heading", { name: "This node" }).waitFor();
   await shot(tab.page, "start");
   const cookies = await tab.context.cookies();
@@ -81,13 +81,13 @@ test("sign-on works with the keyboard alone", async () => {
 test("whoever is not signed on gets the sign-on page, and after signing off too", async () => {
   const tab = await open(browser, URL);
   await tab.page.goto(`${URL}/users`);
-  await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await signOn(tab.page, URL, NAME, PASSWORD);
   await tab.page.getByRole("button", { name: "Your account" }).click();
-  await tab.page.getByRole("menuitem", { name: "Sign off" }).click();
-  await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await tab.page.getByRole("menuitem", { name: "Sign out" }).click();
+  await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await tab.page.goto(`${URL}/users`);
-  await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await finish(tab);
 });
 
@@ -101,7 +101,7 @@ test("a session that ends on the server leads back to the sign-on page", async (
   assert.equal(answer.status(), 204);
   // A background request may lead to the sign-in page first, and the link is then gone.
   await link.evaluateAll((links) => links[0]?.click());
-  await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await finish(tab);
 });
 
@@ -186,11 +186,11 @@ test("Save and Enter store every tab of the user dialog, and a refusal keeps the
   await dialog.getByLabel("Forward to").fill(NAME);
   await dialog.getByRole("switch", { name: "May sign on" }).click();
   // Escape closes only the topmost dialog.
-  await dialog.getByRole("button", { name: "Add an application password" }).click();
-  await page.getByLabel("What is it for?").press("Escape");
-  await page.getByLabel("What is it for?").waitFor({ state: "detached" });
+  await dialog.getByRole("button", { name: "Add an app password" }).click();
+  await page.getByLabel("Device or app").press("Escape");
+  await page.getByLabel("Device or app").waitFor({ state: "detached" });
   await openTab("Sharing");
-  await dialog.getByLabel("New deputy").fill(NAME);
+  await dialog.getByLabel("New delegate").fill(NAME);
   await openTab("Clean-out");
   await dialog.getByLabel("Trash", { exact: true }).fill("14");
   // A photo is stored immediately and changes the version of the user.
@@ -229,12 +229,12 @@ test("Save stores the lists and the script of a domain, and shows why an entry i
   await go(page, "Domains");
   await page.getByRole("button", { name }).click();
   await dialog.getByLabel("Description").fill("branch office");
-  await dialog.getByLabel("Never wanted").fill("not a domain");
+  await dialog.getByLabel("Blocked senders").fill("not a domain");
   await dialog.getByLabel("Script for the mail of its users").fill("keep;");
   await dialog.getByLabel("Description").press("Enter");
   await dialog.getByRole("alert").getByText("not a domain").waitFor();
   await shot(page, "domain-refused");
-  await dialog.getByLabel("Never wanted").fill("spam.example");
+  await dialog.getByLabel("Blocked senders").fill("spam.example");
   await dialog.getByRole("button", { name: "Save", exact: true }).click();
   await dialog.waitFor({ state: "hidden" });
   const [domains, senders, script] = await Promise.all(["/domains", `${path}/senders`, `${path}/script`].map((one) => callApi(tab, "GET", one)));
@@ -291,8 +291,8 @@ test("several users are changed at once, and who could not be is named", async (
   await go(page, "Users");
   await search(page, word);
   await page.getByText("3 entries").waitFor();
-  await page.getByRole("checkbox", { name: "Choose all on this page" }).check();
-  await page.getByRole("checkbox", { name: `Choose ${word}-fritz` }).uncheck();
+  await page.getByRole("checkbox", { name: "Select all on this page" }).check();
+  await page.getByRole("checkbox", { name: `Select ${word}-fritz` }).uncheck();
   await page.getByText("2 chosen").waitFor();
   await shot(page, "users-chosen");
   await page.getByRole("button", { name: "Change them" }).click();
@@ -316,9 +316,9 @@ test("several users are changed at once, and who could not be is named", async (
   assert.deepEqual(members.sort(), [users[0].id, users[1].id].sort());
 
   // the last administrator stays one, and the others are changed all the same
-  await page.getByRole("checkbox", { name: `Choose ${word}-fritz` }).check();
+  await page.getByRole("checkbox", { name: `Select ${word}-fritz` }).check();
   await search(page, NAME);
-  await page.getByRole("checkbox", { name: "Choose all on this page" }).check();
+  await page.getByRole("checkbox", { name: "Select all on this page" }).check();
   await page.getByRole("button", { name: "Change them" }).click();
   const other = page.getByRole("dialog", { name: /^Change \d+ users?$/ });
   await other.getByRole("combobox", { name: "May administer" }).click();

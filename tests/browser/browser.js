@@ -121,7 +121,7 @@ export async function signOn(page, url, name, password) {
   await page.goto(`${url}/`);
   await page.getByLabel("Name or address").fill(name);
   await page.getByLabel("Password", { exact: true }).fill(password);
-  await page.getByRole("button", { name: "Sign on", exact: true }).click();
+  await page.getByRole("button", { name: "Sign in", exact: true }).click();
 }
 
 /** The pages of the administration by the areas of its menu. */

@@ -32,16 +32,16 @@ test("a calendar is made, filled from a file, shared with a colleague, and expor
   await adding.getByRole("button", { name: "Add", exact: true }).click();
   await page.getByRole("button", { name: "Outings" }).click();
   const dialog = page.getByRole("dialog", { name: "Outings" });
-  assert.match(await dialog.getByLabel("Address for programs").innerText(), /^https:\/\/.*\/dav\/cal\/.*\/$/);
+  assert.match(await dialog.getByLabel("URL for clients").innerText(), /^https:\/\/.*\/dav\/cal\/.*\/$/);
 
   await dialog.locator("input[type=file]").setInputFiles({ name: "old.ics", mimeType: "text/calendar", buffer: Buffer.from(FILE) });
-  await dialog.getByText("1 new, 0 changed, 0 stayed as they were, 1 not taken").waitFor();
+  await dialog.getByText("1 new, 0 updated, 0 unchanged, 1 rejected").waitFor();
   await dialog.getByText(/^Buy bread: /).waitFor();
 
-  await dialog.getByLabel("Share it with").fill("nobody@nowhere.test");
+  await dialog.getByLabel("Share with").fill("nobody@nowhere.test");
   await dialog.getByRole("button", { name: "Share", exact: true }).click();
   await dialog.getByRole("alert").waitFor();
-  await dialog.getByLabel("Share it with").fill("bob");
+  await dialog.getByLabel("Share with").fill("bob");
   await dialog.getByRole("button", { name: "Share", exact: true }).click();
   await dialog.getByRole("listitem").filter({ hasText: "bob" }).waitFor();
   await shot(page, "account-calendar");
@@ -52,7 +52,7 @@ test("a calendar is made, filled from a file, shared with a colleague, and expor
   assert.match(published, /\/dav\/published\//);
   assert.match(await read(), /DTSTART:20260601T100000Z/);
   assert.doesNotMatch(await read(), /Picnic/);
-  await dialog.getByRole("button", { name: "Take the address back" }).click();
+  await dialog.getByRole("button", { name: "Stop publishing" }).click();
   await dialog.getByRole("button", { name: "Publish" }).waitFor();
 
   const download = page.waitForEvent("download");
@@ -64,20 +64,20 @@ test("a calendar is made, filled from a file, shared with a colleague, and expor
   assert.equal((await profile).suggestedFilename(), "posthouse.mobileconfig");
   await shot(page, "account-calendars");
   await page.getByRole("button", { name: "QR code" }).click();
-  await page.getByRole("img", { name: /as a picture to scan/ }).waitFor();
+  await page.getByRole("img", { name: /QR code with the address/ }).waitFor();
   await finish(tab);
 });
 
 test("a colleague sees it on a telephone until it is no longer shared", async () => {
   const bob = await account("bob", PHONE);
   await bob.page.getByRole("button", { name: "Outings" }).click();
-  await bob.page.getByLabel("Address for programs").getByText("/shared-").waitFor();
+  await bob.page.getByLabel("URL for clients").getByText("/shared-").waitFor();
   await assertFits(bob.page);
   await shot(bob.page, "account-calendar-of-others");
   const anna = await account("anna", PHONE);
   await anna.page.getByRole("button", { name: "Outings" }).click();
   await anna.page.getByRole("button", { name: /^Stop sharing with/ }).click();
-  await anna.page.getByText("Nobody.").waitFor();
+  await anna.page.getByText("No one.").waitFor();
   await assertFits(anna.page);
   await shot(anna.page, "account-calendar-telephone");
   await finish(anna);
@@ -91,13 +91,13 @@ test("a colleague sees it on a telephone until it is no longer shared", async ()
 test("a folder of mail is shared and a deputy named, on a telephone", async () => {
   const tab = await account("anna", PHONE);
   const { page } = tab;
-  await page.getByRole("link", { name: "Shared mail and deputies" }).click();
-  await page.getByLabel("New deputy").fill("bob");
+  await page.getByRole("link", { name: "Sharing and delegates" }).click();
+  await page.getByLabel("New delegate").fill("bob");
   await page.keyboard.press("Enter");
-  await page.getByRole("list", { name: "Deputies" }).getByText("bob@").waitFor();
+  await page.getByRole("list", { name: "Delegates" }).getByText("bob@").waitFor();
   await page.getByRole("button", { name: "INBOX" }).click();
   const dialog = page.getByRole("dialog", { name: "INBOX" });
-  await dialog.getByLabel("Share it with").fill("bob");
+  await dialog.getByLabel("Share with").fill("bob");
   await page.keyboard.press("Enter");
   await dialog.getByRole("listitem").filter({ hasText: "bob" }).waitFor();
   await assertFits(page);
@@ -117,7 +117,7 @@ test("an administrator makes a shared mailbox and public folders, which a user t
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByRole("button", { name: "info", exact: true }).click();
   await dialog.getByLabel("New member").fill("bob");
-  await dialog.getByRole("button", { name: "Add the member" }).click();
+  await dialog.getByRole("button", { name: "Add member" }).click();
   await dialog.getByRole("list", { name: "Members" }).getByRole("listitem").nth(1).waitFor();
   await shot(page, "shared-mailbox");
   await dialog.getByRole("button", { name: "Cancel" }).click();

@@ -122,5 +122,5 @@ test("keys keep a session alive, and a page that is left alone notices its end",
   await api("put", "settings/http.idle_seconds", { value: null });
   await tab.context.clearCookies();
   await page.clock.fastForward("01:10:00");
-  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await page.getByRole("heading", { name: "Sign in" }).waitFor();
 });

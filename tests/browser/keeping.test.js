@@ -35,7 +35,7 @@ test("a user gets a message and a folder back, and sees who deleted them", async
   await anna.call("Mailbox/set", { destroy: [(await anna.folder("Projects")).id], onDestroyRemoveEmails: true });
   await anna.visit("trash");
   await button("Empty").click();
-  await page.getByRole("dialog").getByText("2 messages are deleted. Deleted items can be recovered for 30 days.").waitFor();
+  await page.getByRole("dialog").getByText("2 messages will be deleted. Deleted items can be recovered for 30 days.").waitFor();
   await page.getByRole("dialog").getByRole("button", { name: "Empty" }).click();
   await until(async () => (await anna.folder("trash")).totalEmails === 0);
 
@@ -45,20 +45,20 @@ test("a user gets a message and a folder back, and sees who deleted them", async
   await shot(page, "webmail-recover");
   await page.getByRole("searchbox", { name: "Search", exact: true }).fill("offer");
   await page.getByRole("row", { name: "Plan" }).waitFor({ state: "detached" });
-  await page.getByLabel("Choose Offer for paper").press("Space");
+  await page.getByLabel("Select Offer for paper").press("Space");
   await page.getByLabel("Recover into").fill("INBOX");
-  await button("Recover the selected").press("Enter");
-  await page.getByText("1 item is back in Inbox.").waitFor();
+  await button("Recover selected").press("Enter");
+  await page.getByText("1 item was recovered to Inbox.").waitFor();
   assert.equal((await anna.folder("inbox")).totalEmails, 1);
 
   await page.getByRole("searchbox", { name: "Search", exact: true }).fill("");
   await page.getByLabel("Recover into").fill("");
   await page.getByLabel("Deleted from").selectOption({ label: "Projects (deleted): 2" });
   await button("Recover the whole folder").click();
-  await page.getByText("2 items are back in Projects.").waitFor();
+  await page.getByText("2 items were recovered to Projects.").waitFor();
   assert.equal((await anna.folder("Projects")).totalEmails, 2);
 
-  await page.getByRole("tab", { name: "Who moved or deleted" }).click();
+  await page.getByRole("tab", { name: "Mailbox audit log" }).click();
   await page.getByRole("row", { name: /Offer for paper.*Deleted from Trash.*anna@example.test.*JMAP/ }).waitFor();
   await finish(anna);
 });
@@ -78,10 +78,10 @@ test("an administrator recovers for a user, and sets rules after a preview", asy
   await page.goto(`${URL}/admin/users`);
   await page.getByRole("row", { name: "anna@example.test" }).getByRole("button").click();
   await page.getByRole("tab", { name: "Deleted items" }).click();
-  await page.getByLabel(`Choose ${HOSTILE}`).check();
+  await page.getByLabel(`Select ${HOSTILE}`).check();
   await shot(page, "user-bin");
-  await button("Recover the selected").click();
-  await page.getByText("1 item is back in Trash.").waitFor();
+  await button("Recover selected").click();
+  await page.getByText("1 item was recovered to Trash.").waitFor();
   await button("Cancel").click();
 
   await go(page, "Bin and clean-out");

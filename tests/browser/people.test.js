@@ -39,7 +39,7 @@ test("an access rule for a group is made, changed and removed; one that locks it
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.getByRole("alert").waitFor();
   assert.match(await dialog.getByRole("alert").innerText(), /could lock you out/);
-  await dialog.getByRole("checkbox", { name: "These pages" }).uncheck();
+  await dialog.getByRole("checkbox", { name: "Web and API" }).uncheck();
   await chooseGroup(page, dialog, "For members of the group", "team");
   await shot(page, "access-rule");
   await dialog.getByRole("button", { name: "Save" }).click();

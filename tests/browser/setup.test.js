@@ -188,7 +188,7 @@ test("afterwards the set-up is closed and the administrator signs on", { skip: U
   const url = await cameBack();
   const tab = await open(browser, url, DESK);
   await tab.page.goto(`${url}/setup`);
-  await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   for (const path of ["code", "checks", "apply", "directory-test", "directory-look", "join-code", "join", "restore"]) {
     const answer = await tab.context.request.post(`${url}/api/v1/setup/${path}`, {
       data: {}, headers: { "x-posthouse-request": "1" }, ignoreHTTPSErrors: true,

@@ -125,12 +125,12 @@ test("certificates of a trusted authority sign on, and so do those that are regi
   await dialog.getByRole("button", { name: "Add a certificate" }).click();
   const adding = page.getByRole("dialog", { name: "Add a certificate" });
   await adding.locator("input[type=file]").setInputFiles(file("bob.pem"));
-  await adding.getByLabel("What is it for?").fill("scanner");
+  await adding.getByLabel("Device or app").fill("scanner");
   await shot(page, "certificate-add");
-  await adding.getByRole("button", { name: "Add it" }).click();
+  await adding.getByRole("button", { name: "Register" }).click();
   await adding.waitFor({ state: "hidden" });
   const certificate = dialog.getByRole("listitem").filter({ hasText: "scanner" });
-  await certificate.getByText("Good until").waitFor();
+  await certificate.getByText("Valid until").waitFor();
   await certificate.scrollIntoViewIfNeeded();
   await shot(page, "user-certificates");
 
@@ -159,12 +159,12 @@ test("users register a certificate for themselves, with their password, and take
   await page.getByRole("button", { name: "Add a certificate" }).click();
   const dialog = page.getByRole("dialog").first();
   await dialog.locator("input[type=file]").setInputFiles(file("chen.pem"));
-  await dialog.getByLabel("What is it for?").fill("laptop");
+  await dialog.getByLabel("Device or app").fill("laptop");
   await dialog.getByLabel("Your password").fill("not the right one");
-  await dialog.getByRole("button", { name: "Add it" }).click();
+  await dialog.getByRole("button", { name: "Register" }).click();
   await dialog.getByRole("alert").waitFor();
   await dialog.getByLabel("Your password").fill(PASSWORD);
-  await dialog.getByRole("button", { name: "Add it" }).click();
+  await dialog.getByRole("button", { name: "Register" }).click();
   await dialog.waitFor({ state: "hidden" });
   const certificate = page.getByRole("listitem").filter({ hasText: "laptop" });
   await certificate.waitFor();

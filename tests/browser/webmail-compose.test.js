@@ -111,7 +111,7 @@ after(async () => {
 
 test("a signature keeps its colours, and a message is written and sent by keyboard", async () => {
   await home("/settings/senders");
-  await page.getByRole("button", { name: /^Change Anna/ }).click();
+  await page.getByRole("button", { name: /^Edit Anna/ }).click();
   const signature = page.getByRole("textbox", { name: "Signature" });
   await signature.focus();
   await paste(signature, { html: '<style>b { color: red }</style><b style="letter-spacing: 1px">Anna Example</b> · Sales<img src="x" onerror="alert(1)">' });
@@ -155,7 +155,7 @@ test("a signature keeps its colours, and a message is written and sent by keyboa
   await page.emulateMedia({ colorScheme: "light" });
   await page.setViewportSize(DESK);
   await text().press("Control+Enter");
-  await editor.getByRole("alert").getByText(/Nothing was sent.*nobody@example.test/).waitFor();
+  await editor.getByRole("alert").getByText(/The message was not sent.*nobody@example.test/).waitFor();
   await button("Remove nobody@example.test").click();
   await text().press("Control+Enter");
   await gone();
@@ -231,7 +231,7 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
   }
   await attach("plan.pdf", Buffer.from("the plan"));
   await text().press("Control+s");
-  await editor.getByText("Kept in this browser").waitFor();
+  await editor.getByText("Saved in this browser").waitFor();
   await page.reload();
   await text().getByText("First thought.").waitFor();
   assert.deepEqual(await editor.locator(".compose-chip").allInnerTexts(), ["bob@example.test", "chen@example.test", "admin@example.test"]);
@@ -249,7 +249,7 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
   await page.keyboard.press("End");
   await page.keyboard.type(" Second thought.");
   await page.keyboard.press("Control+s");
-  await editor.getByText("Kept in this browser").waitFor();
+  await editor.getByText("Saved in this browser").waitFor();
   await page.keyboard.press("Escape");
   await gone();
   await anna.context.setOffline(false);
@@ -271,7 +271,7 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
   await loseAnswerTo("EmailSubmission/set", () => button("Send").click());
   await page.reload();
   isCut = false;
-  await page.getByText("The message is sent.").waitFor();
+  await page.getByText("Message sent.").waitFor();
   await until(() => page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes("draft"))));
   const got = await arrived("Plan");
   assert.deepEqual([emails(got.cc), got.bcc, got.attachments[0].size], [["chen@example.test"], null, 8]);
@@ -297,9 +297,9 @@ test("a closed draft that is refused opens again, and signing off asks before it
   await editor.getByRole("alert").getByText("The mailbox is full.").waitFor();
   await text().getByText("Worth keeping.").waitFor();
 
-  await page.getByRole("button", { name: "Menu of Anna Example" }).click();
-  await page.getByRole("menuitem", { name: "Sign off" }).click();
-  await page.getByRole("button", { name: "Sign off anyway" }).waitFor();
+  await page.getByRole("button", { name: "Account menu for Anna Example" }).click();
+  await page.getByRole("menuitem", { name: "Sign out" }).click();
+  await page.getByRole("button", { name: "Sign out anyway" }).waitFor();
   await page.unrouteAll();
   await text().press("Control+s");
   await until(async () => (await mail(anna, "drafts", "No room"))[0]?.text.includes("Worth keeping."));
@@ -326,7 +326,7 @@ test("a message whose answer was lost goes once, also if the node refuses to tel
   });
   await write("Only once", "Please pay.");
   await loseAnswerTo("EmailSubmission/set", () => button("Send").click());
-  await page.getByText("The message is sent.").waitFor();
+  await page.getByText("Message sent.").waitFor();
   await gone();
   assert.deepEqual([asked, submitted, (await submissions("Only once")).length], [2, 0, 1]);
   await page.unrouteAll();
@@ -344,7 +344,7 @@ test("sending is undone before the draft opens, and a message waits for its time
   await button("Send later").click();
   await page.getByRole("menuitem", { name: "Another time…" }).click();
   const clock = new Date(Date.now() + 40 * 86_400_000).toLocaleDateString("sv-SE") + "T09:30";
-  await editor.getByLabel("When it goes").fill(clock);
+  await editor.getByLabel("Date and time").fill(clock);
   await page.keyboard.press("Enter");
   await gone();
   const [, waiting] = await submissions("Price");
@@ -353,8 +353,8 @@ test("sending is undone before the draft opens, and a message waits for its time
 
   await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 0 } } });
   await home("/settings/waiting");
-  await page.getByRole("button", { name: "Call back and edit" }).click();
-  await page.getByText("No message waits.").waitFor();
+  await page.getByRole("button", { name: "Cancel send" }).click();
+  await page.getByText("No messages are scheduled.").waitFor();
   await text().fill("It costs 90.");
   await page.keyboard.press("Control+Enter");
   await gone();
@@ -372,13 +372,13 @@ test("signing off saves a draft that a closed tab has left", async () => {
   await other.keyboard.press("c");
   await other.getByLabel("Subject").fill("Left behind");
   await other.keyboard.press("Control+s");
-  await other.getByText("Kept in this browser").waitFor();
+  await other.getByText("Saved in this browser").waitFor();
   await other.close();
   await until(() => page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes("draft"))));
 
   // the sign-on stays, so that the folder can be looked at
   await page.route("**/api/v1/session", (route) => (route.request().method() === "DELETE" ? route.fulfill({ status: 500 }) : route.fallback()));
-  await page.getByRole("button", { name: "Menu of Anna Example" }).click();
-  await page.getByRole("menuitem", { name: "Sign off" }).click();
+  await page.getByRole("button", { name: "Account menu for Anna Example" }).click();
+  await page.getByRole("menuitem", { name: "Sign out" }).click();
   await until(async () => (await mail(anna, "drafts", "Left behind"))[0]);
 });

@@ -50,13 +50,13 @@ test("a contact gets a photo and a group, and the group gets a message", async (
   await chen.go("/contacts");
   await button("New contact").click();
   await dialog.getByLabel("Photo", { exact: true }).setInputFiles({ name: "a.png", mimeType: "image/png", buffer: Buffer.from("no picture") });
-  await dialog.getByRole("alert").getByText(/no picture that can be read/).waitFor();
+  await dialog.getByRole("alert").getByText(/image cannot be read/).waitFor();
   await dialog.getByLabel("Photo", { exact: true }).setInputFiles(await picture(page));
   await button("Remove the photo").waitFor();
-  await button("Add a mail address").click();
+  await button("Add an email address").click();
   await button("Add a postal address").click();
   const fields = {
-    "First name": "Carla", "Last name": "Weiß", Company: "Paper Ltd", "Job title": "Buyer", "Mail address 1": "carla@example.org", "Mail address 2": "carla",
+    "First name": "Carla", "Last name": "Weiß", Company: "Paper Ltd", "Job title": "Buyer", "Email address 1": "carla@example.org", "Email address 2": "carla",
     "Phone 1": "+49 30 1234", Street: "Hauptstr. 1", Postcode: "10115", Town: "Berlin", Notes: "Met at the fair in May",
   };
   for (const [name, value] of Object.entries(fields)) await dialog.getByRole("textbox", { name, exact: true }).fill(value);
@@ -65,7 +65,7 @@ test("a contact gets a photo and a group, and the group gets a message", async (
   await dialog.getByRole("alert").getByText(/“carla” is no mail address/).waitFor();
   await assertAccessible(page);
   await shot(page, "webmail-contacts-editor");
-  await dialog.getByRole("textbox", { name: "Mail address 2" }).fill("cw@example.net");
+  await dialog.getByRole("textbox", { name: "Email address 2" }).fill("cw@example.net");
   await button("Save").click();
   const card = page.getByRole("article", { name: "Carla Weiß" });
   await becomes(() => card.getByRole("img", { name: "Photo of Carla Weiß" }).evaluate((photo) => [photo.naturalWidth, photo.naturalHeight]), [320, 320]);
@@ -86,7 +86,7 @@ test("a contact gets a photo and a group, and the group gets a message", async (
   await assertAccessibleInBoth(page);
   await onPhone("contacts");
   await page.goBack();
-  await button("Write to all").click();
+  await button("Email all guests").click();
   const editor = page.getByRole("dialog", { name: "New message" });
   for (const name of ["Carla Weiß", "Bob Example"]) await editor.getByText(name).first().waitFor();
   await editor.getByRole("button", { name: /^Discard/ }).click();
@@ -137,7 +137,7 @@ test("a card of a stranger stays text, and what the form does not know stays in 
   for (const line of ["TITLE:Tester", "item1.TEL:555", ...kept]) assert.ok(file.includes(line), `${line} is not in ${file}`);
   await button("Delete").click();
   await button("Delete", dialog).click();
-  await page.getByText("No contact has these words.").waitFor();
+  await page.getByText("No contacts match your search.").waitFor();
 });
 
 test("tasks are added, ranked, ticked and deleted, and each of these is undone", async () => {
@@ -151,7 +151,7 @@ test("tasks are added, ranked, ticked and deleted, and each of these is undone",
   await page.getByLabel("New task").fill("Send the figures");
   await page.getByLabel("New task").press("Enter");
   await becomes(() => titles("Overdue"), ["Send the figures"]);
-  assert.deepEqual(await titles("Without a date"), [HOSTILE, "Book the train", "Order paper"]);
+  assert.deepEqual(await titles("No due date"), [HOSTILE, "Book the train", "Order paper"]);
   await told("deleted", () => button(`Delete ${HOSTILE}`).press("Enter"));
   await page.keyboard.press("z");
   await button(HOSTILE).click();
@@ -164,7 +164,7 @@ test("tasks are added, ranked, ticked and deleted, and each of these is undone",
   assert.deepEqual([task.due, task.showWithoutTime, task.priority, task.description], ["2099-06-10T00:00:00", true, 1, "Posters, samples, price list"]);
 
   const progress = async () => (await chen.find("Task", { text: "train" }))[0].progress;
-  await told("done", () => page.getByRole("checkbox", { name: "Done: Book the train" }).press("Space"));
+  await told("completed", () => page.getByRole("checkbox", { name: "Done: Book the train" }).press("Space"));
   assert.equal(await progress(), "completed");
   assert.equal(await page.evaluate(() => document.activeElement.ariaLabel), "Done: Order paper");
   await button("Done (1)").click();
@@ -172,7 +172,7 @@ test("tasks are added, ranked, ticked and deleted, and each of these is undone",
   await shot(page, "webmail-tasks");
   await assertAccessibleInBoth(page);
   await onPhone("tasks");
-  await told("open again", () => page.getByRole("checkbox", { name: "Done: Book the train" }).click());
+  await told("reopened", () => page.getByRole("checkbox", { name: "Done: Book the train" }).click());
   assert.equal(await progress(), "needs-action");
   await button("Undo").click();
   await becomes(progress, "completed");
@@ -199,7 +199,7 @@ test("a note is saved as it is typed, outlasts an outage and a reload, and overw
   await chen.jmap("Note/set", { update: { [id]: { description: "A stand with tea" } } });
   await page.unroute("**/jmap/api");
   await text.fill("A stand with coffee and cakes");
-  await page.getByText("Both versions are kept.").waitFor();
+  await page.getByText("Both versions have been kept.").waitFor();
   await becomes(stored, ["Ideas (your version): A stand with coffee and cakes", "Ideas: A stand with tea"]);
   assert.equal(await page.getByLabel("Title").inputValue(), "Ideas (your version)");
 

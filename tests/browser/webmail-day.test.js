@@ -99,7 +99,7 @@ async function read(who, subject) {
 async function undoTime(who, keys) {
   await area(who, "Settings");
   const saved = who.page.waitForResponse((response) => response.request().postData()?.includes("Preferences/set"));
-  await who.type(who.page.getByLabel("Time to undo sending"), keys);
+  await who.type(who.page.getByLabel("Undo send period"), keys);
   await saved;
 }
 
@@ -135,7 +135,7 @@ after(async () => {
 step("both are signed on without typing", async () => {
   for (const [who, name] of [[alice, "Alice Adler"], [dave, "Dave Dunn"]]) {
     await who.page.goto(who.url);
-    await who.role("button", `Menu of ${name}`).waitFor();
+    await who.role("button", `Account menu for ${name}`).waitFor();
     await who.check();
   }
   picture = await dave.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
@@ -156,7 +156,7 @@ step("Dave reads, answers with a picture, takes that back, and sends it", async 
   const text = dave.role("textbox", "Message", dave.editor);
   await dave.type(text, "The old one.");
   await dave.reach(dave.role("toolbar", "Formatting").locator('[tabindex="0"]'));
-  const tool = dave.role("button", "Picture");
+  const tool = dave.role("button", "Image");
   for (let presses = 0; presses < 30 && !(await tool.evaluate((one) => one === document.activeElement)); presses += 1) await dave.keyboard.press("ArrowRight");
   const [chooser] = await Promise.all([dave.page.waitForEvent("filechooser"), dave.keyboard.press("Enter")]);
   await chooser.setFiles({ name: "drawing.png", mimeType: "image/png", buffer: picture });
@@ -210,7 +210,7 @@ step("Dave finds the message by the beginning of a word of its text", async () =
 
 step("Alice shares her inbox, and Dave reads in it", async () => {
   await area(alice, "Mail");
-  await alice.press(alice.role("button", "Menu of Inbox"));
+  await alice.press(alice.role("button", "More actions for Inbox"));
   const item = alice.role("menuitem", "Share…");
   await item.waitFor();
   for (let presses = 0; presses < 10 && !(await item.evaluate((one) => one === document.activeElement)); presses += 1) await alice.keyboard.press("ArrowDown");
@@ -234,9 +234,9 @@ step("Alice shares her inbox, and Dave reads in it", async () => {
 step("Dave is out of office, and Alice is told", async () => {
   await area(dave, "Settings");
   await dave.press(dave.role("link", "Rules and out of office"));
-  await dave.press(dave.role("switch", "Answer for me"), "Space");
+  await dave.press(dave.role("switch", "Send automatic replies"), "Space");
   await dave.type(dave.role("textbox", "Subject"), "At the fair");
-  await dave.type(dave.role("textbox", "Answer"), "Back on Monday.");
+  await dave.type(dave.role("textbox", "Reply text"), "Back on Monday.");
   await dave.check();
   const saved = dave.page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
   await dave.press(dave.role("button", "Save").first());
@@ -283,12 +283,12 @@ step("Dave chooses German, and who has signed off stays off", async () => {
   await dave.role("heading", "App-Passwörter").waitFor();
   await dave.check();
 
-  await alice.press(alice.role("button", "Menu of Alice Adler"));
-  await alice.role("menuitem", "Sign off").waitFor();
+  await alice.press(alice.role("button", "Account menu for Alice Adler"));
+  await alice.role("menuitem", "Sign out").waitFor();
   await alice.keyboard.press("End");
   await alice.keyboard.press("Enter");
   await alice.page.getByLabel("Name or address").waitFor();
   await alice.check();
-  await alice.press(alice.role("button", "Use this computer’s sign-on"));
-  await alice.role("button", "Menu of Alice Adler").waitFor();
+  await alice.press(alice.role("button", "Use single sign-on"));
+  await alice.role("button", "Account menu for Alice Adler").waitFor();
 });

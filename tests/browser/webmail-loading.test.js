@@ -81,7 +81,7 @@ test("without a connection mail is read and sorted; signing off leaves nothing",
 
   await context.setOffline(true);
   await page.reload();
-  await page.getByText("No connection.").waitFor();
+  await page.getByText("You are offline.").waitFor();
   await bob.row(/Your receipt/).click();
   // in its own colours, and under its own policy
   assert.equal(await bob.text().getByText("Thank you").evaluate((words) => getComputedStyle(words.closest("table")).backgroundColor), "rgb(255, 255, 255)");
@@ -107,15 +107,15 @@ test("without a connection mail is read and sorted; signing off leaves nothing",
   await page.goto(`${URL}/`);
   await until(async () => (await bob.subjects()).join() === ORDINARY.receipt.subject);
   await context.setOffline(false);
-  await page.getByText("No connection.").waitFor({ state: "detached" });
+  await page.getByText("You are offline.").waitFor({ state: "detached" });
   await bob.isIn(note, "trash");
   await bob.put("inbox", { subject: "Back again" });
   await bob.row(/Back again/).waitFor();
 
-  await bob.button("Menu of Bob Example").click();
-  assert.equal(await page.getByRole("menuitem", { name: "Administration" }).count(), 0);
-  await page.getByRole("menuitem", { name: "Sign off" }).click();
-  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await bob.button("Account menu for Bob Example").click();
+  assert.equal(await page.getByRole("menuitem", { name: "Admin console" }).count(), 0);
+  await page.getByRole("menuitem", { name: "Sign out" }).click();
+  await page.getByRole("heading", { name: "Sign in" }).waitFor();
   assert.deepEqual(await stored(page), NOTHING);
   assert.equal((await context.request.get(`${URL}/jmap/session`)).status(), 401);
   bob.complaints = bob.complaints.filter((text) => !/ERR_(INTERNET_DISCONNECTED|FAILED)/.test(text));
@@ -130,7 +130,7 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
   await until(() => page.evaluate(() => performance.getEntriesByType("resource").some(({ name }) => name.includes("/keep-"))));
   await chen.context.clearCookies();
   await chen.keys("e");
-  const again = page.getByRole("dialog", { name: "Sign on again" });
+  const again = page.getByRole("dialog", { name: "Sign in again" });
   await again.getByLabel("Password", { exact: true }).fill(need("POSTHOUSE_PASSWORD"));
   assert.equal(await page.locator("main").evaluate((main) => getComputedStyle(main).opacity), "0");
   await chen.keys("Enter");
@@ -142,7 +142,7 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
     await route.fulfill({ response, headers: { ...response.headers(), "x-posthouse-release": "another" } });
   });
   await page.getByRole("link", { name: "Archive" }).click();
-  await page.getByText("There is a new release.").getByRole("button", { name: "Reload" }).waitFor();
+  await page.getByText("A new version is available.").getByRole("button", { name: "Reload" }).waitFor();
   assert.deepEqual(await stored(page), NOTHING);
   await page.unrouteAll({ behavior: "ignoreErrors" });
   await finish(chen);
@@ -165,21 +165,21 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
   await context.clearCookies();
   // A background request may open the dialog first, and its overlay then covers the row.
   await chen.row(/Private/).click({ force: true });
-  await page.getByRole("dialog", { name: "Sign on again" }).waitFor();
+  await page.getByRole("dialog", { name: "Sign in again" }).waitFor();
   await isClosed();
 
   await comeIn();
   await page.goto("about:blank");
   await context.clearCookies();
   await page.goto(`${URL}/`);
-  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await page.getByRole("heading", { name: "Sign in" }).waitFor();
   await isClosed();
 
   await comeIn();
   await page.goto(`${URL}/settings/account`);
-  await chen.button("Sign off everywhere").click();
-  await page.getByRole("dialog").getByRole("button", { name: "Sign off everywhere" }).click();
-  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await chen.button("Sign out everywhere").click();
+  await page.getByRole("dialog").getByRole("button", { name: "Sign out everywhere" }).click();
+  await page.getByRole("heading", { name: "Sign in" }).waitFor();
   assert.deepEqual(await stored(page), NOTHING);
 
   // the tab is still open when somebody else signs on
@@ -190,7 +190,7 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
   await page.locator(".compose").getByRole("button", { name: "Save and close" }).click();
   await context.request.post(`${URL}/api/v1/session`, { headers, data: { name: "bob", password: need("POSTHOUSE_PASSWORD") } });
   await page.getByRole("link", { name: "Sent" }).dispatchEvent("click");
-  await chen.button("Menu of Bob Example").waitFor();
+  await chen.button("Account menu for Bob Example").waitFor();
   await until(async () => !(await names()).includes(drafts));
   await finish(chen);
 });

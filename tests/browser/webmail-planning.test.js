@@ -81,8 +81,8 @@ test("a weekly meeting keeps its hour when the clocks change, and its dates move
   await page.mouse.click(...(await point(anna, "2026-03-16", 9.2)));
   await dialog.getByLabel("Title").fill("Stand-up");
   await dialog.getByLabel("Repeat").selectOption("Weekly");
-  await dialog.getByLabel("End of the series").selectOption("After a number of dates");
-  await dialog.getByLabel("Number of dates").fill("6");
+  await dialog.getByLabel("End of the series").selectOption("After a number of occurrences");
+  await dialog.getByLabel("Number of occurrences").fill("6");
   await dialog.getByText("Weekly on Monday, 6 times").waitFor();
   await dialog.getByLabel("Reminders").selectOption("15 minutes before");
   await told("saved", () => button("Save").click());
@@ -92,26 +92,26 @@ test("a weekly meeting keeps its hour when the clocks change, and its dates move
   await show(anna, "week", "2026-03-23");
   await page.getByRole("button", { name: "Sun 29 23 hours" }).waitFor();
   await drag(anna, await point(anna, "2026-03-23", 9.5), await point(anna, "2026-03-24", 11.5));
-  await told("moved", () => choose(anna, "This date"));
+  await told("moved", () => choose(anna, "This event"));
   const all = async () => { await show(anna, "list", "2026-03-16"); return dates(anna, "Stand-up"); };
   await becomes(all, ["16 09:00–10:00", "24 11:00–12:00", "30 09:00–10:00", "6 09:00–10:00", "13 09:00–10:00"]);
 
   await events(anna, "Stand-up").nth(2).click();
   await button("Delete", dialog).click();
-  await told("deleted", () => choose(anna, "This date", "Delete"));
+  await told("deleted", () => choose(anna, "This event", "Delete"));
   await events(anna, "Stand-up").first().click();
   await button("Move", dialog).click();
   await page.getByRole("menuitem", { name: "A day later" }).click();
-  await told("moved", () => choose(anna, "All dates"));
+  await told("moved", () => choose(anna, "All events"));
   // the date that was moved stays where it is, and the one that was deleted stays away
   await becomes(all, ["17 09:00–10:00", "24 11:00–12:00", "7 09:00–10:00", "14 09:00–10:00"]);
 
   await events(anna, "Stand-up").nth(2).click();
   await dialog.getByText("Weekly on Tuesday, 6 times").waitFor();
   await button("Edit", dialog).click();
-  await choose(anna, "This and the following dates");
+  await choose(anna, "This and following events");
   await dialog.getByText("Weekly on Tuesday, 3 times").waitFor();
-  await dialog.getByLabel("Time of the beginning").fill("14:00");
+  await dialog.getByLabel("Start time").fill("14:00");
   await told("saved", () => button("Save").click());
   await becomes(all, ["17 09:00–10:00", "24 11:00–12:00", "7 14:00–15:00", "14 14:00–15:00"]);
   await button("Undo").click();
@@ -181,21 +181,21 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await page.keyboard.press("Enter");
   await dialog.getByRole("combobox", { name: "Room or equipment" }).click();
   await dialog.getByRole("option", { name: /Pine room/ }).click();
-  await dialog.getByText("Busy then: Bob Example").waitFor();
+  await dialog.getByText("Unavailable: Bob Example").waitFor();
   await dialog.getByRole("img", { name: "Pine room: free" }).waitFor();
   await dialog.getByRole("img", { name: "Anna Example: free" }).waitFor();
   assert.doesNotMatch(await dialog.innerHTML(), /Dentist/);
   await button("Next free time").click();
-  await dialog.getByText("All have time.").waitFor();
-  assert.equal(await dialog.getByLabel("Time of the beginning").inputValue(), "11:00");
+  await dialog.getByText("Everyone is available.").waitFor();
+  assert.equal(await dialog.getByLabel("Start time").inputValue(), "11:00");
   await anna.clear();
   await shot(page, "webmail-calendar-invite");
   await assertAccessibleInBoth(page);
-  await told("invitations", () => button("Save and send").click());
+  await told("Invitations sent", () => button("Save and send").click());
   await events(anna, "Budget").click();
   const standing = (name, answer) => dialog.getByRole("listitem").filter({ hasText: name }).getByText(answer, { exact: true }).waitFor();
   await standing("Pine room", "accepted");
-  await standing("Bob Example", "no answer yet");
+  await standing("Bob Example", "no response");
 
   await add(bob, { title: "Call with Lisbon", start: `${day}T11:30:00` });
   await bob.go("/");
@@ -203,7 +203,7 @@ test("a colleague and a room are invited at a time that all have, and the collea
   const invitation = bob.page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(/11:00\s*–\s*12:00 \(Europe\/Berlin\)/).waitFor();
   await invitation.getByText("Pine room").waitFor();
-  await invitation.getByText("At the same time: Call with Lisbon").waitFor();
+  await invitation.getByText("Conflicts with: Call with Lisbon").waitFor();
   await shot(bob.page, "webmail-invitation");
   await assertAccessible(bob.page);
   await bob.button("Maybe", invitation).click();
@@ -216,7 +216,7 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await standing("Bob Example", "accepted");
 
   await button("Delete", dialog).click();
-  await dialog.getByText("The guests are told that it is cancelled.").waitFor();
+  await dialog.getByText("The guests will receive a cancellation.").waitFor();
   await button("Delete", dialog).click();
   await bob.dialog.getByText("This event is cancelled.").waitFor();
   await bob.page.keyboard.press("Escape");
@@ -234,7 +234,7 @@ test("the invitation of a stranger comes into the calendar only when it is answe
   await page.getByRole("main").getByText("Our offer").first().click();
   const invitation = page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(`Offer ${HOSTILE}`).waitFor();
-  await invitation.getByText("You have nothing else then.").waitFor();
+  await invitation.getByText("No conflicts.").waitFor();
   assert.deepEqual(await stored(bob, "Offer"), []);
   await button("Accept").click();
   await invitation.getByRole("button", { name: "Accept", pressed: true }).waitFor();
@@ -248,7 +248,7 @@ test("a calendar is shared: busy times, then reading, then writing, on the colle
   await dialog.getByLabel("Name").fill("Projects");
   await dialog.getByRole("radio", { name: "Violet" }).check();
   await button("Save").click();
-  await button("More for Projects").click();
+  await button("More actions for Projects").click();
   const calendarIds = { [(await anna.folders("Calendar")).find(({ name, color }) => name === "Projects" && color === "#8b46c9").id]: true };
   // New York has summer time already, Berlin not yet
   await add(anna, { calendarIds, title: "Launch", start: "2026-03-18T15:00:00" }, { calendarIds, title: "Doctor", start: "2026-03-19T15:00:00", privacy: "private" });
@@ -261,12 +261,12 @@ test("a calendar is shared: busy times, then reading, then writing, on the colle
   await shareWith.fill("bob");
   await page.getByRole("option", { name: /Bob Example/ }).click();
   const allow = async (level) => {
-    await dialog.getByLabel("What Bob Example may do").selectOption(level);
+    await dialog.getByLabel("Permission for Bob Example").selectOption(level);
     await dialog.locator('[role="list"][aria-busy="false"]').waitFor();
   };
   await allow("busy");
   await bob.page.goto(`${URL}/calendar/week/2026-03-18`);
-  await bob.page.getByRole("checkbox", { name: /Projects.*busy times only/ }).waitFor();
+  await bob.page.getByRole("checkbox", { name: /Projects.*free\/busy only/ }).waitFor();
   await becomes(() => dates(bob, "Busy"), ["18 10:00–11:00", "19 10:00–11:00"]);
 
   await allow("read");
@@ -299,7 +299,7 @@ test("what strangers wrote stays text, and what the editor does not know stays i
   assert.deepEqual(await dialog.locator("a").evaluateAll((all) => [...new Set(all.map(({ href }) => href))]), ["https://stranger.invalid/x", "https://example.test/agenda"]);
   await button("Edit", dialog).click();
   assert.equal(await dialog.getByLabel("Repeat").inputValue(), "kept");
-  await dialog.getByLabel("Place").fill("Office");
+  await dialog.getByLabel("Location").fill("Office");
   await told("saved", () => button("Save").click());
   const file = await anna.dav("cal", "odd.ics");
   for (const line of ["LOCATION:Office", rule, "X-PHONE:kept", "DTSTART:20250131T100000Z"]) assert.ok(file.includes(line), `${line} is not in ${file}`);

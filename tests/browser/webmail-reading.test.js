@@ -28,7 +28,7 @@ const dialog = () => page.getByRole("dialog");
 const prefer = (singleton) => anna.call("Preferences/set", { update: { singleton } });
 
 async function menuOf(folder, item) {
-  await anna.button(`Menu of ${folder}`).click();
+  await anna.button(`More actions for ${folder}`).click();
   await page.getByRole("menuitem", { name: item }).click();
 }
 
@@ -121,7 +121,7 @@ test("keys alone open, archive, delete, star, move and undo, also from within a 
   await assertAccessible(page);
   await anna.keys("Enter");
   await anna.notice("2 messages moved to Archive").waitFor();
-  await page.getByText("There is no mail here.").waitFor();
+  await page.getByText("This folder is empty.").waitFor();
   await anna.keys("g", "a");
   await subjects("First", "Second");
 
@@ -147,7 +147,7 @@ test("a conversation is whole, and what is done to it stays within the folder", 
 
   // one message goes, and the row stays, before the node has said a word
   const release = await hold(page, /mailboxIds":\{/);
-  await anna.button("More for this message").last().click();
+  await anna.button("More actions for this message").last().click();
   await page.getByRole("menuitem", { name: "Delete this message" }).click();
   await anna.row(/Roof.*2 messages/).getByText("Since when?").waitFor();
   await anna.text().getByText("Since when?").waitFor();
@@ -226,7 +226,7 @@ test("changes show before the node answers, go in order, and come back when it r
   await anna.keys("e");
   await subjects();
   release(["error", { type: "forbidden" }, "0"]);
-  await page.getByRole("alert").getByText("You do not have the right to do this.").waitFor();
+  await page.getByRole("alert").getByText("You do not have permission to do this.").waitFor();
   await subjects("Three");
   await link("Waiting, 1 unread").waitFor();
 });
@@ -264,7 +264,7 @@ test("a long folder: search goes on when scrolled, all is selected, marked, drag
   await assertAccessible(page);
   await anna.list.press("End");
   await anna.row(/Report 0,/).waitFor();
-  await anna.button("Search by fields").click();
+  await anna.button("Advanced search").click();
   await dialog().getByLabel("From").fill("dora");
   await dialog().getByLabel("Unread").check();
   await assertAccessible(page);
@@ -273,7 +273,7 @@ test("a long folder: search goes on when scrolled, all is selected, marked, drag
   assert.equal(await page.getByRole("searchbox").inputValue(), "pall from:dora in:anywhere is:unread");
   await page.getByRole("searchbox").fill('"hall 12" -from:dora after:2001-02-03 larger:1k before:soon');
   await page.getByText("Not understood: before:soon").waitFor();
-  await page.getByText("Nothing was found.").waitFor();
+  await page.getByText("No results.").waitFor();
   await anna.button("Remove Larger than: 1k").click();
   await subjects("Report 12");
   await page.reload();
@@ -391,27 +391,27 @@ test("folders are made, renamed, moved, shared, emptied and removed", async () =
   await bob.row(/Bridge/).click();
   await bob.text().getByText("For Bob too").waitFor();
   assert.ok(await bob.button("Delete").isDisabled());
-  await dialog().getByLabel("What Bob Example may do").selectOption("write");
+  await dialog().getByLabel("Permission for Bob Example").selectOption("write");
   await until(async () => Object.values((await anna.folder("Projects")).shareWith)[0].mayAddItems);
   await anna.button("Done").click();
   await until(() => bob.button("Delete").isEnabled());
   await bob.keys("g", "i");
   await bob.row(/Drawings/).dragTo(shared);
-  await bob.page.getByText("There is no mail here.").waitFor();
+  await bob.page.getByText("This folder is empty.").waitFor();
   await link("Projects, 2 unread").waitFor();
   await bob.keys("z");
   await bob.row(/Drawings/).waitFor();
   await finish(bob);
 
   await link("Projects, 1 unread").waitFor();
-  await menuOf("Projects", "Remove");
-  await dialog().getByText("1 message is deleted.").waitFor();
-  await anna.button("Remove").click();
+  await menuOf("Projects", "Delete folder");
+  await dialog().getByText("1 message will be deleted.").waitFor();
+  await dialog().getByRole("button", { name: "Delete" }).click();
   await link("Projects").waitFor({ state: "detached" });
   await link("Trash").click();
   await anna.button("Empty").click();
   await dialog().getByRole("button", { name: "Empty" }).click();
-  await page.getByText("There is no mail here.").waitFor();
+  await page.getByText("This folder is empty.").waitFor();
   await until(async () => (await anna.folder("trash")).totalEmails === 0);
 });
 

@@ -43,7 +43,7 @@ async function read(letter, folder = "inbox") {
 }
 
 async function choose(item) {
-  await anna.button("More for this message").click();
+  await anna.button("More actions for this message").click();
   await page.getByRole("menuitem", { name: item }).click();
 }
 
@@ -172,9 +172,9 @@ test("senders are doubted, Junk says why, and pictures of other servers wait for
   await shows();
   // anybody can write her address
   await read(pictured);
-  await anna.button("Show pictures").waitFor();
+  await anna.button("Show images").waitFor();
   assert.equal(await anna.button("Always from this sender").count(), 0);
-  await anna.button("Show pictures").click();
+  await anna.button("Show images").click();
   await shows();
   await anna.text().getByText("See").waitFor();
   assert.equal(heard, 0);
@@ -189,9 +189,9 @@ test("a link opens free of the sandbox, one that misleads asks first, and mailto
     await tab.close();
   };
   await anna.text().getByText("bank.example").click();
-  await page.getByRole("dialog", { name: "This link leads elsewhere" }).getByText("127.0.0.1").waitFor();
+  await page.getByRole("dialog", { name: "Suspicious link" }).getByText("127.0.0.1").waitFor();
   assert.equal(heard, 0);
-  await opens(anna.button("Open it anyway"));
+  await opens(anna.button("Open anyway"));
   await opens(anna.text().getByText("Our shop"));
   await anna.text().getByText("Write").click();
   await until(async () => (await page.getByLabel("Subject", { exact: true }).inputValue()) === "Hall");

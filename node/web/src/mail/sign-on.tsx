@@ -21,12 +21,12 @@ export default function SignOn({ again, done }: { again?: boolean; done?: () => 
   useEffect(() => {
     if (trying) byTicket().then(signedOn, () => setTrying(false));
   }, []);
-  if (trying) return again ? null : <Center mih="100vh" role="status" aria-label={t("Signing on")}><Loader /></Center>;
+  if (trying) return again ? null : <Center mih="100vh" role="status" aria-label={t("Signing in")}><Loader /></Center>;
   if (!again) return <First><SignOnForm tickets={tickets} asksWhere done={signedOn} /></First>;
   return (
-    <Modal opened centered zIndex={1000} title={t("Sign on again")} onClose={() => undefined} withCloseButton={false} overlayProps={{ blur: 16 }}>
+    <Modal opened centered zIndex={1000} title={t("Sign in again")} onClose={() => undefined} withCloseButton={false} overlayProps={{ blur: 16 }}>
       <Stack>
-        <Text size="sm">{t("Your sign-on has ended. What you were writing is still here.")}</Text>
+        <Text size="sm">{t("Your session has expired. Your unsent text has been kept.")}</Text>
         <SignOnForm tickets={tickets} name={start.session?.mail || start.session?.name} done={signedOn} />
       </Stack>
     </Modal>
@@ -35,7 +35,7 @@ export default function SignOn({ again, done }: { again?: boolean; done?: () => 
 
 function First({ children }: { children: ReactNode }) {
   const { logo, notice, links = [] } = appearance();
-  useDocumentTitle(`${t("Sign on")} – ${productName()}`);
+  useDocumentTitle(`${t("Sign in")} – ${productName()}`);
   return (
     <Center mih="100vh" p="md" bg="var(--mantine-color-default-hover)">
       <Stack w="100%" maw={400}>
@@ -45,7 +45,7 @@ function First({ children }: { children: ReactNode }) {
               <img src={logo ?? "/icon.svg"} height={32} style={{ maxWidth: 200, objectFit: "contain" }} alt="" />
               <Text fw={700} size="lg" dir="auto">{productName()}</Text>
             </Group>
-            <Title order={1} size="h3">{t("Sign on")}</Title>
+            <Title order={1} size="h3">{t("Sign in")}</Title>
             {notice && <Text size="sm" dir="auto">{notice}</Text>}
             {children}
             {links.length > 0 && <Group justify="center">{links.map(({ label, url }) => <Anchor key={url} href={url} size="sm" rel="noreferrer">{label}</Anchor>)}</Group>}

@@ -7,7 +7,7 @@ export async function certificates(file: File): Promise<string> {
   const blocks = new TextDecoder().decode(bytes).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (blocks) return `${blocks.join("\n")}\n`;
   if (new TextDecoder().decode(bytes).includes("-----BEGIN")) {
-    throw new Problem(0, "certificate", t("There is no certificate in this file."), t("Choose the certificate, not its key."));
+    throw new Problem(0, "certificate", t("This file contains no certificate."), t("Choose the certificate, not its key."));
   }
   const text = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
   return `-----BEGIN CERTIFICATE-----\n${text.match(/.{1,64}/g)?.join("\n") ?? ""}\n-----END CERTIFICATE-----\n`;

@@ -44,7 +44,7 @@ export function useSessionChange() {
 }
 
 export function rightsLabel(rights: WhoAmI["rights"]): string {
-  return { none: t("None|rights"), own_domain: t("Accounts of the own domain"), read_only: t("Everything, reading only"), full: t("Everything") }[rights];
+  return { none: t("None|rights"), own_domain: t("Domain administrator"), read_only: t("Read-only administrator"), full: t("Full administrator") }[rights];
 }
 
 export const RIGHTS = (["none", "own_domain", "read_only", "full"] as const).map((value) => ({ value, label: rightsLabel(value) }));

@@ -71,18 +71,18 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
   const inWords = (busy: Busy[]) => busy.map(({ from, to }) => hoursText({ start: localOf(from, zone), end: localOf(to, zone), allDay: false })).join(", ");
   const taken = rows.filter(({ isTaken }) => isTaken).map(({ one }) => nameOf(one));
   const isPending = rows.some((row) => row.isPending);
-  const verdict = searched?.equals(times.start) ? t("There is no time for all in the next four weeks.")
-    : taken.length > 0 ? t("Busy then: {names}", { names: new Intl.ListFormat(locale).format(taken) })
-    : isPending ? "" : rows.every(({ busy }) => busy) && people.length === Object.keys(participants).length ? t("All have time.") : t("Nobody is known to be busy.");
+  const verdict = searched?.equals(times.start) ? t("No time in the next four weeks suits everyone.")
+    : taken.length > 0 ? t("Unavailable: {names}", { names: new Intl.ListFormat(locale).format(taken) })
+    : isPending ? "" : rows.every(({ busy }) => busy) && people.length === Object.keys(participants).length ? t("Everyone is available.") : t("No known conflicts.");
   return (
-    <div className="cal-availability" role="group" aria-label={t("Who has time")}>
+    <div className="cal-availability" role="group" aria-label={t("Availability")}>
       <span />
       <div className="cal-scale" aria-hidden>
         {[8, 11, 14, 17].map((hour) => <span key={hour} style={{ insetInlineStart: `${share(instantOf(at(day, hour * 60), zone))}%` }}>{hourText(hour)}</span>)}
       </div>
       {rows.map(({ one, busy, isPending }) => {
         const shown = busy?.filter(({ from, to }) => from < right && to > left);
-        const words = !shown ? t("not known") : shown.length > 0 ? t("busy {times}", { times: inWords(shown) }) : t("free");
+        const words = !shown ? t("no information") : shown.length > 0 ? t("busy {times}", { times: inWords(shown) }) : t("free");
         return [
           <span key={one.calendarAddress} className="gw-cut" dir="auto" aria-hidden>{nameOf(one)}</span>,
           <div key={`${one.calendarAddress} `} className="cal-strip" role="img" aria-label={`${nameOf(one)}: ${words}`} title={words}>

@@ -147,18 +147,18 @@ function asked(event: CalendarEvent): CalendarEvent {
 export async function addEvent(accountId: string, wanted: Patch) {
   const event: Patch = { "@type": "Event", ...wanted };
   const id = await changing(EVENT, async () => made(await call<SetAnswer>(`${EVENT}/set`, making(accountId, event)), event));
-  done(hasGuests(event) ? t("The invitations are on their way.") : t("The event is saved."), () => destroy(EVENT, accountId, id, TELL));
+  done(hasGuests(event) ? t("Invitations sent.") : t("Event saved."), () => destroy(EVENT, accountId, id, TELL));
 }
 
 export async function changeEvent(subject: Subject, changes: Patch) {
-  if (Object.keys(changes).length > 0) done(t("The event is saved."), await changing(EVENT, () => store(subject, changes)));
+  if (Object.keys(changes).length > 0) done(t("Event saved."), await changing(EVENT, () => store(subject, changes)));
 }
 
 /** The same move for a series as for one of its dates, by the clock of the event's own zone. */
 function seriesMoved(series: CalendarEvent, date: CalendarEvent, to: Local, duration: string): Patch {
   const start = local(series.start).add(local(date.start).until(to));
   const rule = series.recurrenceRule && ruleMoved(series.recurrenceRule, local(series.start).toPlainDate(), start.toPlainDate());
-  if (series.recurrenceRule && !rule) throw new Error(t("This series repeats by a rule of another program. Move single dates, or choose a new rule in the editor."));
+  if (series.recurrenceRule && !rule) throw new Error(t("This series has a custom recurrence from another client. Move single events, or choose a new recurrence in the editor."));
   return { start: localText(start), recurrenceRule: rule, ...(duration !== date.duration && { duration }) };
 }
 
@@ -177,7 +177,7 @@ export async function moveEvent({ event, start, end }: Shown, times: Times, scop
     return subject.before ? undo : () => patch(subject.event, inverse(subject.event, { recurrenceOverrides, ...changes }));
   };
   const shown = (list: CalendarEvent[]) => list.map((one) => (one.id === event.id && one.accountId === event.accountId ? { ...one, ...own } : one));
-  if (!times.start.equals(start) || !times.end.equals(end)) done(t("The event is moved."), await changing(EVENT, action, shown));
+  if (!times.start.equals(start) || !times.end.equals(end)) done(t("Event moved."), await changing(EVENT, action, shown));
 }
 
 export async function removeEvent(event: CalendarEvent, scope: Scope) {
@@ -194,11 +194,11 @@ export async function removeEvent(event: CalendarEvent, scope: Scope) {
     || (scope !== "one" && !!event.baseEventId && one.baseEventId === event.baseEventId && (scope === "all" || one.recurrenceId! >= event.recurrenceId!)));
   const undo = await changing(EVENT, action, (list: CalendarEvent[]) => list.filter((one) => !goes(one)));
   // what others have been told cannot be taken back
-  done(t("The event is deleted."), hasGuests(event) ? undefined : undo);
+  done(t("Event deleted."), hasGuests(event) ? undefined : undo);
 }
 
 export async function answer(event: CalendarEvent, guest: string, status: Answer, scope: Scope) {
   const id = scope === "one" ? event.id : (event.baseEventId ?? event.id);
   await changing(EVENT, () => update(EVENT, event.accountId, id, { [`participants/${guest}/participationStatus`]: status }, TELL));
-  done(t("Your answer is on its way."));
+  done(t("Response sent."));
 }

@@ -56,7 +56,7 @@ export default function Details({ shown, zone, actions, onEdit, onCopy, onClose 
         )}
         <Failure error={action.error} />
         <Group gap="xs" justify="flex-end">
-          {others.length > 0 && <Button size="xs" variant="default" onClick={write}>{t("Write to all")}</Button>}
+          {others.length > 0 && <Button size="xs" variant="default" onClick={write}>{t("Email all guests")}</Button>}
           {onCopy && !shown.isHidden && <Button size="xs" variant="default" onClick={onCopy}>{t("Duplicate")}</Button>}
           {shown.mayMove && (
             <Menu withInitialFocusPlaceholder={false}>
@@ -73,9 +73,9 @@ export default function Details({ shown, zone, actions, onEdit, onCopy, onClose 
 }
 
 function Scopes({ value, offered, onChange }: { value: Scope; offered: Scope[]; onChange: (scope: Scope) => void }) {
-  const labels = { one: t("This date"), following: t("This and the following dates"), all: t("All dates") };
+  const labels = { one: t("This event"), following: t("This and following events"), all: t("All events") };
   return (
-    <Radio.Group aria-label={t("Dates of the series")} value={value} onChange={(scope) => onChange(scope as Scope)}>
+    <Radio.Group aria-label={t("Events in the series")} value={value} onChange={(scope) => onChange(scope as Scope)}>
       <Stack gap="xs">{offered.map((scope) => <Radio key={scope} value={scope} label={labels[scope]} data-autofocus={scope === "one" && offered[0] === scope || undefined} />)}</Stack>
     </Radio.Group>
   );
@@ -90,9 +90,9 @@ export function Which({ shown, removes, then, onClose }: { shown: Shown; removes
     <Dialog title={removes ? t("Delete “{name}”?", { name: shown.title }) : t("Change “{name}”", { name: shown.title })} onClose={onClose}>
       <Form onSubmit={() => action.run(() => then(scope))}>
         {event.baseEventId && <Scopes value={scope} offered={shown.mayMove ? ["one", "following", "all"] : ["one", "all"]} onChange={setScope} />}
-        {removes && event.recurrenceRule && <Text size="sm">{t("All dates of the series are deleted.")}</Text>}
+        {removes && event.recurrenceRule && <Text size="sm">{t("All events in the series will be deleted.")}</Text>}
         {removes && hasGuests(event) && event.status !== "cancelled" && (
-          <Text size="sm">{shown.mayMove ? t("The guests are told that it is cancelled.") : t("The organiser is told that you decline.")}</Text>
+          <Text size="sm">{shown.mayMove ? t("The guests will receive a cancellation.") : t("The organiser will be notified that you declined.")}</Text>
         )}
         <FormEnd action={action} label={removes ? t("Delete") : t("Continue")} isDanger={removes} onCancel={onClose} />
       </Form>

@@ -75,39 +75,39 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const meeting = withOrganiser(draft.participants, event, me);
   const zones = useMemo(() => {
     const names = new Set([zone, ...(before.zone ? [before.zone] : []), "Etc/UTC", ...Intl.supportedValuesOf("timeZone")]);
-    return [...(before.zone ? [] : [{ value: "", label: t("Local time everywhere") }]), ...[...names].map((value) => ({ value, label: zoneText(value) }))];
+    return [...(before.zone ? [] : [{ value: "", label: t("Floating (local time)") }]), ...[...names].map((value) => ({ value, label: zoneText(value) }))];
   }, [zone, before]);
 
   const [isGuest, isOneDate] = [event.isOrigin === false, !!event.baseEventId];
   const times = timesOf(draft);
   const isBackwards = isBefore(times.end, times.start) || (draft.allDay && times.end.equals(times.start));
   const save = async () => {
-    if (isBackwards) throw new Error(t("The end is before the beginning. Choose a later one."));
+    if (isBackwards) throw new Error(t("The end is before the start. Choose a later end."));
     const organiser = hasGuests(meeting) ? usual(await queries.ensureQueryData(identitiesOf(accountId))) : me;
     const changes = changesOf(draft, subject && before, event, zone, organiser);
     await (subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
     onClose();
   };
-  const title = !subject ? t("New event") : isOneDate ? t("Edit this date") : subject.before ? t("Edit this and the following dates") : event.recurrenceRule ? t("Edit all dates") : t("Edit event");
+  const title = !subject ? t("New event") : isOneDate ? t("Edit this event") : subject.before ? t("Edit this and following events") : event.recurrenceRule ? t("Edit all events") : t("Edit event");
   return (
     <Dialog title={title} size={isGuest ? "md" : "60rem"} changed={draft !== before} onClose={onClose}>
       <Form onSubmit={() => action.run(save)}>
         <div className="cal-editor">
           <div className="gw-form">
-            {isGuest ? <Text size="sm">{t("Time, place and guests are the organiser's. What you set here is only yours.")}</Text> : (
+            {isGuest ? <Text size="sm">{t("Only the organiser can change the time, location and guests. Your changes here are visible only to you.")}</Text> : (
               <>
                 <TextInput label={t("Title")} dir="auto" data-autofocus value={draft.title} onChange={({ target }) => change({ title: target.value })} />
-                <Moment labels={[t("Begins"), t("Time of the beginning")]} time={draft.start} allDay={draft.allDay} onChange={(start) => setDraft(startingAt(draft, start))} />
-                <Moment labels={[t("Ends"), t("Time of the end")]} time={draft.end} allDay={draft.allDay} error={isBackwards} onChange={(end) => change({ end })} />
+                <Moment labels={[t("Start"), t("Start time")]} time={draft.start} allDay={draft.allDay} onChange={(start) => setDraft(startingAt(draft, start))} />
+                <Moment labels={[t("End"), t("End time")]} time={draft.end} allDay={draft.allDay} error={isBackwards} onChange={(end) => change({ end })} />
                 <div className="gw-row cal-centred">
                   <Checkbox label={t("All day")} checked={draft.allDay} disabled={isOneDate} onChange={({ target }) => change({ allDay: target.checked, ...(!subject && { isFree: target.checked }) })} />
                   {!draft.allDay && <NativeSelect aria-label={t("Time zone")} data={zones} value={draft.zone ?? ""} onChange={({ target }) => change({ zone: target.value || null })} />}
                 </div>
                 {!isOneDate && <RepeatEditor repeat={draft.repeat} first={draft.start.toPlainDate()} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat })} />}
                 {event.recurrenceOverrides && (draft.repeat !== before.repeat || !draft.start.toPlainDate().equals(before.start.toPlainDate())) && (
-                  <Text size="xs" c="dimmed">{t("If the series gets other days, changes of single dates may be dropped.")}</Text>
+                  <Text size="xs" c="dimmed">{t("If you change the days of the series, changes to single events may be lost.")}</Text>
                 )}
-                <TextInput label={t("Place")} dir="auto" value={draft.place} onChange={({ target }) => change({ place: target.value })} />
+                <TextInput label={t("Location")} dir="auto" value={draft.place} onChange={({ target }) => change({ place: target.value })} />
                 <Textarea label={t("Description")} dir="auto" rows={3} resize="vertical" value={draft.description} onChange={({ target }) => change({ description: target.value })} />
               </>
             )}

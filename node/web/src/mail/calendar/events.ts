@@ -93,13 +93,13 @@ export function answerText(status: string | undefined): string {
   if (status === "accepted") return t("accepted");
   if (status === "declined") return t("declined");
   if (status === "tentative") return t("maybe");
-  return status === "delegated" ? t("sends somebody else") : t("no answer yet");
+  return status === "delegated" ? t("delegated") : t("no response");
 }
 
 export function alertText({ trigger }: Alert): string {
   return trigger.offset && trigger.relativeTo !== "end" && !/^[^T]*[YM]/.test(trigger.offset)
     ? reminderText(trigger.offset.replace(/(\d+)W/, (_, weeks: string) => `${Number(weeks) * 7}D`))
-    : t("At a time set by another program");
+    : t("Custom reminder");
 }
 
 export function show(event: CalendarEvent, calendar: Folder, zone: string, identities?: Identity[]): Shown {

@@ -59,7 +59,7 @@ export function Guests({ event }: { event: CalendarEvent }) {
 export function Answers({ status, onAnswer }: { status: string | undefined; onAnswer: (answer: Answer) => void }) {
   const answers: [Answer, string][] = [["accepted", t("Accept")], ["tentative", t("Maybe")], ["declined", t("Decline")]];
   return (
-    <Group gap="xs" role="group" aria-label={t("Your answer")}>
+    <Group gap="xs" role="group" aria-label={t("Your response")}>
       {answers.map(([answer, label]) => (
         <Button key={answer} size="xs" variant={status === answer ? "filled" : "default"} aria-pressed={status === answer} onClick={() => onAnswer(answer)}>{label}</Button>
       ))}

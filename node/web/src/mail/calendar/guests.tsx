@@ -59,7 +59,7 @@ export function GuestEditor({ participants, meeting, me, onChange }: Props) {
     <>
       <div className="gw-row cal-top">
         <Finder label={t("Invite")} placeholder={t("Name or address")} queryKey={["Principal", "guests"]} find={people} literal={typedAddresses}
-          hint={t("Choose somebody from the list, or type a whole address.")} onChoose={add} />
+          hint={t("Choose a person from the list, or enter a full email address.")} onChoose={add} />
         <Finder label={t("Room or equipment")} queryKey={["Principal", "rooms"]} find={rooms} offersAll hint={t("Choose one from the list.")} onChoose={add} />
       </div>
       {guests.length > 0 && (

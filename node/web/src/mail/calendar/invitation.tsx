@@ -87,9 +87,9 @@ export default function Invitation(props: Props) {
   const remark = isCancelled ? t("This event is cancelled.")
     : method === "cancel" ? t("The message cancels this event, but your calendar still has it.")
     : method === "reply" ? undefined
-    : !stored.data && event.recurrenceId ? t("This is one date of a series that your calendar does not have. Answer the invitation to the series, or write to the organiser.")
-    : age < 0 ? t("The event has changed since this message. This is how it is now.")
-    : age > 0 ? t("The message has a newer version than your calendar, which has not taken it over. Ask the organiser.") : undefined;
+    : !stored.data && event.recurrenceId ? t("This event belongs to a series that is not in your calendar. Respond to the invitation to the series, or contact the organiser.")
+    : age < 0 ? t("The event has changed since this message was sent. The current version is shown.")
+    : age > 0 ? t("This message contains an update that was not applied to your calendar. Ask the organiser.") : undefined;
   return (
     <section className="cal-invitation" aria-label={t("Invitation")}>
       <Text fw={600} dir="auto" className="gw-text">{event.title || t("(no title)")}</Text>
@@ -98,10 +98,10 @@ export default function Invitation(props: Props) {
       {method === "reply" && <Guests event={event} />}
       {conflicts && !isCancelled && (
         <Fact icon="calendar">
-          {conflicts.length === 0 && (event.recurrenceRule ? t("You have nothing else at the first date.") : t("You have nothing else then."))}
+          {conflicts.length === 0 && (event.recurrenceRule ? t("No conflicts with the first event.") : t("No conflicts."))}
           {conflicts.slice(0, 5).map((one) => (
             <div key={one.id} className="cal-conflict">
-              {t("At the same time: {title}", { title: one.title || t("(no title)") })}{!one.showWithoutTime && `, ${hoursText(timesIn(one, zone))}`}
+              {t("Conflicts with: {title}", { title: one.title || t("(no title)") })}{!one.showWithoutTime && `, ${hoursText(timesIn(one, zone))}`}
             </div>
           ))}
         </Fact>

@@ -111,7 +111,7 @@ export default function CalendarPage() {
   });
 
   const views = [t("Day"), t("Week"), t("Month"), t("List")].map((label, place) => ({ value: VIEWS[place], label }));
-  const title = text ? t("Events with “{text}”", { text }) : titleOf(view, day, days, isPhone);
+  const title = text ? t("Events matching “{text}”", { text }) : titleOf(view, day, days, isPhone);
   const bar = (
     <>
       <Button variant="default" className="cal-second" px="sm" onClick={() => goTo(view, today(zone))}>{t("Today")}</Button>
@@ -135,10 +135,10 @@ export default function CalendarPage() {
       side={<SmallMonth day={day} today={today(zone)} firstDay={firstDay} onChoose={(date) => goTo(view, date)} />}>
       <Failure error={folders.error ?? error} again={folders.error ? folders.refetch : refetch} />
       <div ref={area} className="cal-area" role="region" aria-label={t("Events")} aria-busy={isLoading} tabIndex={-1}>
-        {text ? <List events={isLoading ? [] : events} actions={actions} empty={isLoading ? undefined : t("No event has these words.")} />
-          : view === "list" ? <List days={days} events={events} actions={actions} empty={isLoading ? undefined : t("No events in these days.")} />
+        {text ? <List events={isLoading ? [] : events} actions={actions} empty={isLoading ? undefined : t("No events match your search.")} />
+          : view === "list" ? <List days={days} events={events} actions={actions} empty={isLoading ? undefined : t("No events in this period.")} />
           : view === "month" ? <Month {...shared} /> : <Hours {...shared} />}
-        {text && events.length >= MOST_FOUND && <p className="cal-foot">{t("These are the latest. More words find earlier ones.")}</p>}
+        {text && events.length >= MOST_FOUND && <p className="cal-foot">{t("Only the latest results are shown. Refine your search to find earlier ones.")}</p>}
         <div role="status" className={gestures.ghost?.byKeys ? "cal-going" : "unseen"}>
           {gestures.ghost?.byKeys && t("{when}. Enter saves, Escape cancels.", { when: whenText(gestures.ghost.times) })}
         </div>

@@ -17,7 +17,7 @@ export function RepeatEditor({ repeat, first, canKeep, onChange }: { repeat: Dra
   const made = typeof repeat === "object" ? repeat : undefined;
   const frequencies = [
     ["", t("Does not repeat")], ["daily", t("Daily")], ["weekly", t("Weekly")], ["monthly", t("Monthly")], ["yearly", t("Yearly")],
-    ...(canKeep ? [["kept", t("Repeats by a rule of another program")]] : []),
+    ...(canKeep ? [["kept", t("Custom recurrence")]] : []),
   ];
   const choose = (value: string) => {
     if (value === "" || value === "kept") return onChange(value || undefined);
@@ -33,7 +33,7 @@ export function RepeatEditor({ repeat, first, canKeep, onChange }: { repeat: Dra
     const next = weekdays.includes(weekday) ? weekdays.filter((one) => one !== weekday) : [...weekdays, weekday];
     if (next.length > 0) change({ weekdays: next });
   };
-  const ends = [{ value: "never", label: t("Never") }, { value: "until", label: t("On a day") }, { value: "count", label: t("After a number of dates") }];
+  const ends = [{ value: "never", label: t("Never") }, { value: "until", label: t("On a date") }, { value: "count", label: t("After a number of occurrences") }];
   const end = (how: string) => change({ count: how === "count" ? 10 : undefined, until: how === "until" ? first.add({ months: 3 }).toString() : undefined });
   const units = { daily: t("Every … days"), weekly: t("Every … weeks"), monthly: t("Every … months"), yearly: t("Every … years") };
   return (
@@ -56,7 +56,7 @@ export function RepeatEditor({ repeat, first, canKeep, onChange }: { repeat: Dra
         <>
           <div className="gw-row">
             <NativeSelect label={t("End of the series")} data={ends} value={made.count ? "count" : made.until ? "until" : "never"} onChange={({ target }) => end(target.value)} />
-            {made.count !== undefined && <Count label={t("Number of dates")} value={made.count} onChange={(count) => change({ count })} />}
+            {made.count !== undefined && <Count label={t("Number of occurrences")} value={made.count} onChange={(count) => change({ count })} />}
             {!made.count && made.until && (
               <TextInput type="date" label={t("Last day")} required withAsterisk={false} min={first.toString()} max="9999-12-31" defaultValue={made.until}
                 onChange={({ target }) => parseDay(target.value) && change({ until: target.value })} />

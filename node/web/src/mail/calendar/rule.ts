@@ -143,7 +143,7 @@ function patternWords(repeat: Repeat, first: Day): string {
 
 export function ruleWords(rule: Rule, first: Day): string {
   const repeat = repeatOf(rule, first);
-  const pattern = repeat ? patternWords(repeat, first) : t("Repeats by a rule of another program");
+  const pattern = repeat ? patternWords(repeat, first) : t("Custom recurrence");
   if (rule.count) return `${pattern}, ${plural(rule.count, "{n} time", "{n} times")}`;
   if (!rule.until) return pattern;
   return `${pattern}, ${t("until {date}", { date: dayText(Temporal.PlainDate.from(rule.until.slice(0, 10)), { dateStyle: "medium" }) })}`;

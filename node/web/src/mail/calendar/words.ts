@@ -43,7 +43,7 @@ export function whenText(times: Times): string {
 export function reminderText(offset: string): string {
   const minutes = Math.round(Temporal.Duration.from(offset).total("minute"));
   const n = Math.abs(minutes);
-  if (n === 0) return t("At the beginning");
+  if (n === 0) return t("At the start");
   const length = n % 1440 === 0 ? plural(n / 1440, "{n} day", "{n} days") : n % 60 === 0 ? plural(n / 60, "{n} hour", "{n} hours") : plural(n, "{n} minute", "{n} minutes");
-  return minutes < 0 ? t("{length} before", { length }) : t("{length} after the beginning", { length });
+  return minutes < 0 ? t("{length} before", { length }) : t("{length} after the start", { length });
 }

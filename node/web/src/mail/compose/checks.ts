@@ -16,15 +16,15 @@ export function tooLarge(draft: Draft, files: File[], session: JmapSession | und
   const most = Math.min(appearance().maxAttachmentBytes ?? Infinity, (message / 78) * PER_LINE);
   const size = [...usedPieces(draft), ...files].reduce((sum, one) => sum + one.size, 0);
   const name = files.map((file) => file.name).join(", ");
-  return size > most ? t("{name} is too large: the attachments of a message may have {most} together, and would have {size}.", { name, most: sizeOf(most), size: sizeOf(size) }) : undefined;
+  return size > most ? t("{name} is too large. The attachments would total {size}, and the limit is {most}.", { name, most: sizeOf(most), size: sizeOf(size) }) : undefined;
 }
 
 /** Why it cannot go. */
 export function mistake(draft: Draft): string | undefined {
   const all = FIELDS.flatMap((field) => draft[field]);
   const wrong = all.find(({ email }) => !isAddress(email));
-  if (wrong) return t("“{text}” is not an address. Correct it or remove it.", { text: wrong.email });
-  return all.length === 0 ? t("Say whom the message is for.") : undefined;
+  if (wrong) return t("“{text}” is not a valid email address. Correct it or remove it.", { text: wrong.email });
+  return all.length === 0 ? t("Add at least one recipient.") : undefined;
 }
 
 /** What may have been forgotten. */
@@ -34,6 +34,6 @@ export function doubt(draft: Draft): string | undefined {
   const words = `attached,attachment,enclosed,${t("attached,attachment,enclosed|words that speak of a file, with commas")}`.split(",");
   const text = `${/^(re|aw):/i.test(draft.subject) ? "" : draft.subject} ${own}`.toLowerCase();
   const word = words.find((word) => text.includes(word));
-  if (word && !usedPieces(draft).some(({ cid }) => !cid)) return t("You write “{word}”, and no file is attached.", { word });
+  if (word && !usedPieces(draft).some(({ cid }) => !cid)) return t("Your message mentions “{word}”, but no file is attached.", { word });
   return draft.subject.trim() ? undefined : t("The message has no subject.");
 }

@@ -54,7 +54,7 @@ function discard(writing: Writing) {
   const { draft, bytes } = writing;
   if (draft.version === 0 && !draft.emailId) return writing.close("discarded");
   // files that only the node has would go with it
-  if (draft.pieces.some(({ key }) => !bytes.has(key))) notify({ text: t("The draft is discarded.") });
+  if (draft.pieces.some(({ key }) => !bytes.has(key))) notify({ text: t("Draft discarded.") });
   else {
     const undo = async () => {
       const id = `${draft.id}+`;
@@ -62,15 +62,15 @@ function discard(writing: Writing) {
       new Writing({ ...draft, ...anew }, bytes, await claim(id)).change({});
       compose({ kind: "kept", id });
     };
-    notify({ text: t("The draft is discarded."), undo });
+    notify({ text: t("Draft discarded."), undo });
   }
   writing.close("discarded");
 }
 
 function statusOf({ draft, trouble, isSaved, isKept }: Writing): string {
   const isAway = !!trouble && mayWorkLater(trouble);
-  if (draft.sending) return isAway ? t("No answer yet. It is sent as soon as the server can be reached.") : t("Sending…");
-  if (isAway) return isKept ? t("Kept in this browser") : t("Not saved: keep this page open");
+  if (draft.sending) return isAway ? t("The server is not responding. The message will be sent when the connection is restored.") : t("Sending…");
+  if (isAway) return isKept ? t("Saved in this browser") : t("Not saved: keep this page open");
   return draft.emailId && isSaved ? t("Saved") : "";
 }
 
@@ -139,8 +139,8 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
     takeTyped();
     writing.close("closed");
     // said only when it is known; a draft that is refused opens again
-    if (writing.draft.version > 0) writing.save().then(() => notify({ text: t("The message is in Drafts.") }), (error: unknown) => {
-      if (mayWorkLater(error)) notify({ text: t("The draft is saved as soon as the server can be reached.") });
+    if (writing.draft.version > 0) writing.save().then(() => notify({ text: t("Draft saved.") }), (error: unknown) => {
+      if (mayWorkLater(error)) notify({ text: t("The draft will be saved when the connection is restored.") });
       writing.saveIn(0);
     });
     done();
@@ -168,15 +168,15 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
   const labels = { to: t("To"), cc: t("Cc"), bcc: t("Bcc") };
   const isShown = (field: Field) => opened.includes(field) || draft[field].length > 0 || !!draft.typed[field];
   const refusal = complaint ?? (trouble instanceof Problem && !mayWorkLater(trouble) ? `${trouble.message} ${trouble.remedy}` : undefined);
-  const plain = () => (draft.isPlain ? togglePlain(writing) : setQuestion({ text: t("Plain text has no formatting, and pictures become attachments."), yes: t("Go on"), run: () => togglePlain(writing) }));
+  const plain = () => (draft.isPlain ? togglePlain(writing) : setQuestion({ text: t("Plain text removes all formatting, and images become attachments."), yes: t("Continue"), run: () => togglePlain(writing) }));
   return (
     <>
       {!isInFront && <button type="button" className="compose-tab" dir="auto" onClick={() => show(true)}>{title}</button>}
       <section id={id} className="compose" role="dialog" aria-label={title} hidden={!isInFront} data-large={isLarge || undefined} onKeyDown={onKeyDown} onKeyDownCapture={onKeyDownCapture}>
         <div className="compose-head">
           <h2 dir="auto">{title}</h2>
-          <Tool icon="down" label={t("Put aside")} onClick={() => show(false)} />
-          <button type="button" className="shell-tool compose-wide" aria-label={t("Large window")} title={t("Large window")} aria-pressed={isLarge} onClick={() => setLarge(!isLarge)}>
+          <Tool icon="down" label={t("Minimise")} onClick={() => show(false)} />
+          <button type="button" className="shell-tool compose-wide" aria-label={t("Full screen")} title={t("Full screen")} aria-pressed={isLarge} onClick={() => setLarge(!isLarge)}>
             <Lines d="M14 5h5v5M19 5l-6 6M10 19H5v-5M5 19l6-6" />
           </button>
           <Tool icon="close" label={t("Save and close")} keys="Esc" onClick={close} />
@@ -239,7 +239,7 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
                 ))}
                 <Menu.Item onClick={() => setQuestion("later")}>{t("Another time…")}</Menu.Item>
                 <Menu.Divider />
-                <Menu.Item component="a" {...linkTo("/settings/waiting")}>{t("Waiting messages")}</Menu.Item>
+                <Menu.Item component="a" {...linkTo("/settings/waiting")}>{t("Scheduled messages")}</Menu.Item>
               </Menu.Dropdown>
             </Menu>
           </Button.Group>
@@ -254,7 +254,7 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
           <Tool icon="trash" label={t("Discard")} disabled={isSending} onClick={() => {
             const run = () => [discard(writing), done()];
             const isFinal = draft.pieces.some(({ key }) => !writing.bytes.has(key)) && !!draft.emailId;
-            if (isFinal) setQuestion({ text: t("The draft and its attachments are deleted."), yes: t("Discard"), run });
+            if (isFinal) setQuestion({ text: t("The draft and its attachments will be deleted."), yes: t("Discard"), run });
             else run();
           }} />
         </div>

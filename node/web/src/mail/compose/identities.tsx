@@ -31,7 +31,7 @@ export default function IdentitiesPage() {
   const edit = (id: string) => void loadSanitiser().then(() => setEdited((ids) => [...ids, id]), complain);
   const remove = (id: string) => set("Identity", { destroy: [id] }).then(reload, complain);
   return (
-    <Page title={t("Senders and signatures")} about={t("The names and addresses that you write with, each with a signature of its own.")}>
+    <Page title={t("Senders and signatures")} about={t("These are the names and addresses that you send from. Each can have its own signature.")}>
       {error && <Alert color="red">{error.message}</Alert>}
       {all?.map((one) => (
         <Paper key={one.id} withBorder p="md">
@@ -44,7 +44,7 @@ export default function IdentitiesPage() {
               {!edited.includes(one.id) && (
                 <Group gap="xs">
                   {one.mayDelete && <Button variant="default" size="xs" aria-label={t("Remove {name}", { name: written(one) })} onClick={() => void remove(one.id)}>{t("Remove")}</Button>}
-                  <Button variant="default" size="xs" aria-label={t("Change {name}", { name: written(one) })} onClick={() => edit(one.id)}>{t("Change")}</Button>
+                  <Button variant="default" size="xs" aria-label={t("Edit {name}", { name: written(one) })} onClick={() => edit(one.id)}>{t("Change")}</Button>
                 </Group>
               )}
             </Group>
@@ -71,11 +71,11 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
       const people = (name: string) => {
         const all = readAddresses(String(form.get(name)));
         const wrong = all.find(({ email }) => !isAddress(email));
-        if (wrong) throw new Problem(400, "invalid", t("“{text}” is not an address. Correct it or remove it.", { text: wrong.email }));
+        if (wrong) throw new Problem(400, "invalid", t("“{text}” is not a valid email address. Correct it or remove it.", { text: wrong.email }));
         return all.length > 0 ? all : null;
       };
       const html = htmlOf(cleaned(squire.current!.getHTML()));
-      if (new Blob([html]).size > LARGEST) throw new Problem(400, "tooLarge", t("The signature is too large. Take a smaller picture, of 30 kB at most."));
+      if (new Blob([html]).size > LARGEST) throw new Problem(400, "tooLarge", t("The signature is too large. Use an image of at most 30 kB."));
       const textSignature = textOf(html).trim();
       // one that was not touched goes on following the company's
       const signature = isTouched && { textSignature, htmlSignature: textSignature || html.includes("<img") ? html : "" };
@@ -95,8 +95,8 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
           <TextInput name="name" label={t("Name")} defaultValue={identity.name} dir="auto" maxLength={100} autoFocus />
           <TextInput name="email" label={t("Address")} defaultValue={identity.email} readOnly={!!identity.id} required={!identity.id} />
-          <TextInput name="replyTo" label={t("Answers go to")} defaultValue={identity.replyTo?.map(written).join(", ")} />
-          <TextInput name="bcc" label={t("Always a hidden copy to")} defaultValue={identity.bcc?.map(written).join(", ")} />
+          <TextInput name="replyTo" label={t("Reply-To")} defaultValue={identity.replyTo?.map(written).join(", ")} />
+          <TextInput name="bcc" label={t("Always Bcc")} defaultValue={identity.bcc?.map(written).join(", ")} />
         </SimpleGrid>
         <div>
           <Text size="sm" fw={600} mb={2} aria-hidden>{t("Signature")}</Text>

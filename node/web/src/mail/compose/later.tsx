@@ -33,9 +33,9 @@ export function Later({ done }: { done: (at?: Date) => void }) {
       event.preventDefault();
       done(event.key === "Enter" ? at : undefined);
     }}>
-      <input type="datetime-local" aria-label={t("When it goes")} aria-invalid={!fits} autoFocus value={clock} onChange={(event) => setClock(event.currentTarget.value)} />
+      <input type="datetime-local" aria-label={t("Date and time")} aria-invalid={!fits} autoFocus value={clock} onChange={(event) => setClock(event.currentTarget.value)} />
       <span>{fits ? timeZone().replaceAll("_", " ") : t("Choose a time within the next year.")}</span>
-      <button type="button" className="shell-button" disabled={!fits} onClick={() => done(at)}>{t("Send then")}</button>
+      <button type="button" className="shell-button" disabled={!fits} onClick={() => done(at)}>{t("Schedule send")}</button>
       <button type="button" className="shell-button" onClick={() => done()}>{t("Cancel")}</button>
     </div>
   );

@@ -15,7 +15,7 @@ const INNER = Object.getOwnPropertyDescriptor(Element.prototype, "innerHTML")!;
 
 /** Widest that a new picture is shown. */
 const WIDEST = 600;
-const COLOURS = () => [["", t("Usual colour")], ["#c92a2a", t("Red")], ["#b35c00", t("Orange")], ["#237032", t("Green")], ["#1864ab", t("Blue")], ["#5c636a", t("Grey")]];
+const COLOURS = () => [["", t("Default colour")], ["#c92a2a", t("Red")], ["#b35c00", t("Orange")], ["#237032", t("Green")], ["#1864ab", t("Blue")], ["#5c636a", t("Grey")]];
 
 export async function insertPicture(squire: Squire, file: File) {
   const picture = new Image();
@@ -103,7 +103,7 @@ export function Rich(props: Props) {
         }} />
       {link !== undefined && (
         <div className="compose-bar">
-          <input aria-label={t("Address of the link")} placeholder="https://" autoFocus dir="ltr" value={link} onChange={(event) => setLink(event.currentTarget.value)} onKeyDown={onLinkKey} />
+          <input aria-label={t("Link URL")} placeholder="https://" autoFocus dir="ltr" value={link} onChange={(event) => setLink(event.currentTarget.value)} onKeyDown={onLinkKey} />
           <button type="button" className="shell-button" onClick={() => endLink(link.trim())}>{t("Apply")}</button>
           <button type="button" className="shell-button" onClick={() => endLink()}>{t("Cancel")}</button>
         </div>
@@ -133,12 +133,12 @@ function Tools({ squire, askLink, take }: { squire: Squire; askLink: () => void;
   const tools: [label: string, lines: string, run: () => unknown, isOn?: boolean][] = [
     [t("Bold"), "M7 5h6a3.3 3.3 0 0 1 0 6.6H7zM7 11.6h7a3.7 3.7 0 0 1 0 7.4H7z", ...toggle("B", () => squire.bold(), () => squire.removeBold())],
     [t("Italic"), "M10 5h8M6 19h8M14 5l-4 14", ...toggle("I", () => squire.italic(), () => squire.removeItalic())],
-    [t("Underlined"), "M7 4v7a5 5 0 0 0 10 0V4M5.5 20h13", ...toggle("U", () => squire.underline(), () => squire.removeUnderline())],
+    [t("Underline"), "M7 4v7a5 5 0 0 0 10 0V4M5.5 20h13", ...toggle("U", () => squire.underline(), () => squire.removeUnderline())],
     [t("List"), "M9 7h11M9 12h11M9 17h11M4.5 7h.1M4.5 12h.1M4.5 17h.1", ...toggle("UL", () => squire.makeUnorderedList(), () => squire.removeList())],
     [t("Numbered list"), "M11 7h9M11 12h9M11 17h9M4.5 6L6 5v5M4 14.5c2-2 4.5 0 2 2L4 19h3.5", ...toggle("OL", () => squire.makeOrderedList(), () => squire.removeList())],
-    [t("Quotation"), "M5 5v14M10 8h10M10 12h10M10 16h6", ...toggle("BLOCKQUOTE", () => squire.increaseQuoteLevel(), () => squire.decreaseQuoteLevel())],
+    [t("Quote"), "M5 5v14M10 8h10M10 12h10M10 16h6", ...toggle("BLOCKQUOTE", () => squire.increaseQuoteLevel(), () => squire.decreaseQuoteLevel())],
     [t("Link"), "M10 8H7a4 4 0 0 0 0 8h3M14 8h3a4 4 0 0 1 0 8h-3M8.5 12h7", askLink],
-    [t("Picture"), "M4 5h16v14H4zM4 16l5-5 4 4 2.5-2.5L20 17M15.5 9v.1", () => choose((files) => take(files.filter(({ type }) => isPicture(type))), "image/png,image/jpeg,image/gif,image/webp")],
+    [t("Image"), "M4 5h16v14H4zM4 16l5-5 4 4 2.5-2.5L20 17M15.5 9v.1", () => choose((files) => take(files.filter(({ type }) => isPicture(type))), "image/png,image/jpeg,image/gif,image/webp")],
     [t("Remove formatting"), "M7 5h12M13 5l-3.5 14M15 15l5 5M20 15l-5 5", () => squire.removeAllFormatting()],
   ];
   const onKeyDown = (event: KeyboardEvent<HTMLElement>) => {

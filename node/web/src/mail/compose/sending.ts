@@ -72,10 +72,10 @@ async function submit(writing: Writing): Promise<Submission | undefined> {
   // the editor was taken back while it was saved
   if (writing.draft.sending !== sending || !sending) return undefined;
   const earlier = sending.submitted ? await outcomeOf(writing) : undefined;
-  if (earlier === "gone") throw new Problem(400, "gone", t("This message may have been sent already."), t("Make sure that it was not before you send it again."));
+  if (earlier === "gone") throw new Problem(400, "gone", t("This message may have been sent already."), t("Check your Sent folder before you send it again."));
   const { sent } = (writing.folders ??= await foldersOf(accountId));
   const { draft } = writing;
-  if (earlier?.undoStatus === "canceled") throw new Problem(400, "canceled", t("It was called back meanwhile."));
+  if (earlier?.undoStatus === "canceled") throw new Problem(400, "canceled", t("Sending was cancelled."));
   if (earlier) {
     // it has gone, also if it cannot be filed
     const filing = earlier.id && call("Email/set", { accountId, update: { [earlier.emailId]: filed(sent, false) } }, patience());
@@ -92,7 +92,7 @@ async function submit(writing: Writing): Promise<Submission | undefined> {
   const answer = await call<SetAnswer<Submission>>("EmailSubmission/set", { accountId, create, onSuccessUpdateEmail: { "#it": filed(sent, false) } }, patience());
   const unknown = (answer.notCreated?.it as { invalidRecipients?: string[] } | undefined)?.invalidRecipients;
   if (unknown) {
-    const text = t("Nothing was sent, because these addresses do not take it: {addresses}.", { addresses: unknown.join(", ") });
+    const text = t("The message was not sent because these recipients were rejected: {addresses}.", { addresses: unknown.join(", ") });
     throw new Problem(400, "invalidRecipients", text, `(${answer.notCreated!.it.description})`);
   }
   return { ...whole(answer).created!.it, emailId: draft.emailId! };
@@ -131,13 +131,13 @@ export async function cancel(accountId: string, { id }: Submission) {
     const answer = await call<SetAnswer>("EmailSubmission/set", asked, patience());
     return answer.notUpdated?.[id]?.type === "cannotUnsend" ? undefined : whole(answer);
   }).finally(() => void queries.invalidateQueries({ queryKey: ["waiting"] }));
-  if (!answer) throw new Problem(400, "cannotUnsend", t("Too late: the message has gone already."));
+  if (!answer) throw new Problem(400, "cannotUnsend", t("The message has already been sent."));
 }
 
 function tellOf(submission: Submission, { draft, bytes }: Writing) {
   mark(draft, true);
   void queries.invalidateQueries({ queryKey: ["waiting"] });
-  if (submission.undoStatus !== "pending") return void notify({ text: t("The message is sent.") });
+  if (submission.undoStatus !== "pending") return void notify({ text: t("Message sent.") });
   const undo = async () => {
     await cancel(draft.accountId, submission);
     mark(draft, false);
@@ -145,7 +145,7 @@ function tellOf(submission: Submission, { draft, bytes }: Writing) {
     await again.note({});
     compose({ kind: "kept", id: draft.id });
   };
-  if (!draft.sending?.at) return void notify({ text: t("The message is sent."), undo, seconds: preferences().undoSeconds });
+  if (!draft.sending?.at) return void notify({ text: t("Message sent."), undo, seconds: preferences().undoSeconds });
   const action = { label: t("Show all"), run: () => history.push("/settings/waiting") };
-  notify({ text: t("The message goes on {time}.", { time: longTime(submission.sendAt) }), undo, action, seconds: 15 });
+  notify({ text: t("Message scheduled for {time}.", { time: longTime(submission.sendAt) }), undo, action, seconds: 15 });
 }

@@ -35,9 +35,9 @@ export default function WaitingPage() {
     onError: complain,
   });
   return (
-    <Page title={t("Waiting messages")} about={t("The server sends them at their time, also when this computer is off. Deleting one in Sent does not stop it.")}>
+    <Page title={t("Scheduled messages")} about={t("The server sends these messages on schedule, even when this computer is off. Deleting one from Sent does not cancel it.")}>
       {error && <Alert color="red">{error.message}</Alert>}
-      {all?.length === 0 && <Text c="dimmed">{t("No message waits.")}</Text>}
+      {all?.length === 0 && <Text c="dimmed">{t("No messages are scheduled.")}</Text>}
       {all?.map((one) => (
         <Paper key={one.id} withBorder p="md">
           <Group justify="space-between">
@@ -45,7 +45,7 @@ export default function WaitingPage() {
               <Text fw={600} dir="auto">{one.subject || t("(no subject)")}</Text>
               <Text size="sm" c="dimmed">{longTime(one.sendAt)} · {one.envelope.rcptTo.map(({ email }) => email).join(", ")}</Text>
             </div>
-            <Button variant="default" size="xs" aria-description={one.subject} disabled={callBack.isPending} onClick={() => callBack.mutate(one)}>{t("Call back and edit")}</Button>
+            <Button variant="default" size="xs" aria-description={one.subject} disabled={callBack.isPending} onClick={() => callBack.mutate(one)}>{t("Cancel send")}</Button>
           </Group>
         </Paper>
       ))}

@@ -125,7 +125,7 @@ export class Writing {
 
   private bring({ key, name }: Piece): Promise<void> {
     const [bytes, stop] = [this.bytes.get(key), new AbortController()];
-    if (!bytes) return Promise.reject(new Problem(400, "blobNotFound", t("{name} is not there any more. Remove it, and attach it again.", { name })));
+    if (!bytes) return Promise.reject(new Problem(400, "blobNotFound", t("{name} is no longer available. Remove it and attach it again.", { name })));
     const run = async () => {
       const advance = (share: number) => this.progress.set(key, share) && this.tell();
       try {
@@ -179,7 +179,7 @@ export class Writing {
     this.since = 0;
     const missing = () => usedPieces(this.draft).filter(({ blobId }) => !blobId);
     this.folders ??= await foldersOf(this.draft.accountId);
-    if (!this.folders.drafts) throw new Problem(400, "noFolder", t("There is no folder for drafts. Make one, and call it Drafts."));
+    if (!this.folders.drafts) throw new Problem(400, "noFolder", t("There is no folder for drafts. Create a folder named Drafts."));
     if (this.draft.answers) {
       const { accountId, emailId } = this.draft.answers;
       const { list } = await call<Got<Ids>>("Email/get", { accountId, ids: [emailId], properties: ["messageId", "inReplyTo", "references"] }, patience());

@@ -16,7 +16,7 @@ export const useMembers = (accountId: string, card: Partial<Card>) =>
 function write(cards: Card[]) {
   const to = cards.flatMap((card) => addressesOf(card).slice(0, 1).map((email) => ({ name: nameOfCard(card), email })));
   const left = cards.length - to.length;
-  if (left > 0) notify({ text: plural(left, "{n} member has no mail address and is left out.", "{n} members have no mail address and are left out.") });
+  if (left > 0) notify({ text: plural(left, "{n} member has no email address and was skipped.", "{n} members have no email address and were skipped.") });
   compose({ kind: "new", to });
 }
 
@@ -40,7 +40,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
           <h2 id="con-name" tabIndex={-1}><bdi>{nameOfCard(card)}</bdi></h2>
           {position && <Text c="dimmed" size="sm"><bdi>{position}</bdi></Text>}
           <Group gap="xs" mt="xs">
-            {recipients.some((one) => addressesOf(one).length > 0) && <Button size="xs" onClick={() => write(recipients)}>{card.kind === "group" ? t("Write to all") : t("Write a message")}</Button>}
+            {recipients.some((one) => addressesOf(one).length > 0) && <Button size="xs" onClick={() => write(recipients)}>{card.kind === "group" ? t("Email all guests") : t("Write a message")}</Button>}
             {onEdit && <Button size="xs" variant="default" onClick={onEdit}>{t("Edit")}</Button>}
             {onRemove && <Button size="xs" variant="default" onClick={onRemove}>{t("Delete")}</Button>}
           </Group>
@@ -48,7 +48,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
       </header>
       <dl>
         {all(card.emails).map((one, at) => (
-          <Line key={at} label={labelled(t("Mail address"), one)}>
+          <Line key={at} label={labelled(t("Email address"), one)}>
             <button type="button" className="gw-plain gw-link" dir="ltr" onClick={() => compose({ kind: "new", to: [{ name: nameOfCard(card), email: one.address }] })}>{one.address}</button>
           </Line>
         ))}
@@ -58,7 +58,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
           </Line>
         ))}
         {all(card.addresses).map((one, at) => <Line key={at} label={labelled(t("Postal address"), one)}><span className="gw-text" dir="auto">{postalText(one)}</span></Line>)}
-        {all(card.links).map(({ uri }, at) => <Line key={at} label={t("Web site")}><Linked text={uri} /></Line>)}
+        {all(card.links).map(({ uri }, at) => <Line key={at} label={t("Website")}><Linked text={uri} /></Line>)}
         {all(card.nicknames).map(({ name }, at) => <Line key={at} label={t("Nickname")}><bdi>{name}</bdi></Line>)}
         {birthday && <Line label={t("Birthday")}>{birthdayText(birthday)}</Line>}
         {all(card.notes).map(({ note }, at) => <Line key={at} label={t("Notes")}><Linked text={note} /></Line>)}

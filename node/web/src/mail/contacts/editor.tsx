@@ -58,7 +58,7 @@ function Entries<T extends Entry>({ legend, add, uses, blank, entries, onChange,
         return (
           <div key={key} className="con-entry" role="group" aria-label={name}>
             {children(entry, change, name)}
-            <NativeSelect aria-label={t("Kind")} data={uses.map((value) => ({ value, label: usageText(value) }))} value={usageOf(entry)}
+            <NativeSelect aria-label={t("Type")} data={uses.map((value) => ({ value, label: usageText(value) }))} value={usageOf(entry)}
               onChange={({ target }) => change(withUsage(entry, target.value as Use))} />
             <Tool icon="close" label={t("Remove {name}", { name })} onClick={() => onChange(without(entries, key))} />
           </div>
@@ -79,7 +79,7 @@ function PostalFields({ postal, change }: { postal: Postal; change: (postal: Pos
   );
   return (
     <div className="con-postal">
-      {field("name", t("Street"))}{field("postcode", t("Postcode"))}{field("locality", t("Town"))}{field("region", t("State or region"))}{field("country", t("Country"))}
+      {field("name", t("Street"))}{field("postcode", t("Postcode"))}{field("locality", t("City"))}{field("region", t("State or region"))}{field("country", t("Country"))}
     </div>
   );
 }
@@ -117,7 +117,7 @@ function Person({ draft, change }: { draft: Draft; change: Change }) {
         <Field label={t("Company")} value={companyOf(draft)} onChange={(name) => change({ organizations: withFirst(draft.organizations, name || company?.units ? { name } : undefined) })} />
         <Field label={t("Job title")} value={all(draft.titles)[0]?.name ?? ""} onChange={(name) => change({ titles: withFirst(draft.titles, name ? { name } : undefined) })} />
       </div>
-      <Entries legend={t("Mail address")} add={t("Add a mail address")} uses={["work", "private", ""]} blank={{ address: "" }} entries={draft.emails} onChange={(emails) => change({ emails })}>
+      <Entries legend={t("Email address")} add={t("Add an email address")} uses={["work", "private", ""]} blank={{ address: "" }} entries={draft.emails} onChange={(emails) => change({ emails })}>
         {(one, set, label) => <Field aria-label={label} value={one.address} onChange={(address) => set({ ...one, address: address.trim() })} />}
       </Entries>
       <Entries legend={t("Phone")} add={t("Add a phone number")} uses={["mobile", "work", "private", "fax", ""]} blank={{ number: "" }} entries={draft.phones} onChange={(phones) => change({ phones })}>
@@ -129,7 +129,7 @@ function Person({ draft, change }: { draft: Draft; change: Change }) {
       <div className="gw-row">
         <TextInput type="date" label={t("Birthday")} max="9999-12-31" onChange={({ target }) => setBirthday(target.value)}
           defaultValue={birthday?.year ? `${digits(birthday.year, 4)}-${digits(birthday.month, 2)}-${digits(birthday.day, 2)}` : ""} />
-        <Field label={t("Web site")} value={all(draft.links)[0]?.uri ?? ""} onChange={(uri) => change({ links: withFirst(draft.links, uri ? { uri } : undefined) })} />
+        <Field label={t("Website")} value={all(draft.links)[0]?.uri ?? ""} onChange={(uri) => change({ links: withFirst(draft.links, uri ? { uri } : undefined) })} />
       </div>
     </>
   );
@@ -176,9 +176,9 @@ export function CardEditor({ card, book: first, books, onSaved, onClose }: Props
   const isGroup = card.kind === "group";
   const save = async () => {
     const record = { ...tidy(draft), addressBookIds: { [book.id]: true } };
-    if (nameOfCard(record) === nameOfCard({})) throw new Error(t("Give the contact a name, a company or a mail address."));
+    if (nameOfCard(record) === nameOfCard({})) throw new Error(t("Enter a name, a company or an email address."));
     const wrong = addressesOf(record).find((address) => !addressesOf(card).includes(address) && !/^[^@\s]+@[^@\s]+$/.test(address));
-    if (wrong) throw new Error(t("“{address}” is no mail address. It needs a name, an @ and a domain.", { address: wrong }));
+    if (wrong) throw new Error(t("“{address}” is not a valid email address. Use the form name@example.com.", { address: wrong }));
     const id = await changing(CARD, async () => {
       if (!card.id) return create(CARD, book.accountId, { "@type": "Card", version: "1.0", ...record });
       await update(CARD, book.accountId, card.id, difference({ ...tidy(card) }, record));

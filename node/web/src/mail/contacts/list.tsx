@@ -47,7 +47,7 @@ export function CardList({ book, text, chosen, onChoose }: { book: Folder; text:
   return (
     <div className="con-list">
       <Failure error={failed?.error} again={failed?.refetch} />
-      {first.data && count === 0 && <Nothing title={text ? t("No contact has these words.") : t("No contacts yet")} />}
+      {first.data && count === 0 && <Nothing title={text ? t("No contacts match your search.") : t("No contacts yet")} />}
       <div ref={scroller} className="gw-scroll" role="listbox" aria-label={t("Contacts")} tabIndex={0} hidden={count === 0} onKeyDown={key}
         aria-activedescendant={cardAt(cursor) && items.some(({ index }) => index === cursor) ? `con-${cursor}` : undefined}>
         <div role="presentation" style={{ blockSize: rows.getTotalSize() }}>

@@ -61,7 +61,7 @@ export default function ContactsPage() {
           <CardList key={`${book.key} ${text}`} book={book} text={text} chosen={id} onChoose={choose} />
           <div>
             <Failure error={chosen.error} />
-            {!id && <Nothing title={t("No contact is chosen.")} />}
+            {!id && <Nothing title={t("Select a contact.")} />}
             {card && !chosen.error && (
               <div className="gw-scroll">
                 <CardView accountId={book.accountId} card={card} onChoose={choose}
@@ -75,7 +75,7 @@ export default function ContactsPage() {
       {open?.what === "editor" && <CardEditor card={open.card} book={open.book} books={books ?? []} onClose={close} onSaved={(to, saved) => { close(); go([to.key, saved]); }} />}
       {open?.what === "remove" && (
         <AskToRemove title={t("Delete “{name}”?", { name: nameOfCard(open.card) })} remove={() => remove(open.book, open.card)} onClose={close}>
-          {open.card.kind === "group" && t("Its members stay among the contacts.")} <Recoverable />
+          {open.card.kind === "group" && t("Its members remain in your contacts.")} <Recoverable />
         </AskToRemove>
       )}
     </Frame>

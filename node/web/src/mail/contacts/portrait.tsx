@@ -19,7 +19,7 @@ export function Portrait({ card, isLarge }: { card: Partial<Card>; isLarge?: boo
 /** The middle of a picture as a small square: every phone fetches it with the card. Where it was taken is left behind. */
 export async function scaled(file: Blob): Promise<string> {
   const picture = await createImageBitmap(file).catch(() => {
-    throw new Error(t("This is no picture that can be read. Choose a JPEG or PNG file."));
+    throw new Error(t("This image cannot be read. Choose a JPEG or PNG file."));
   });
   const side = Math.min(picture.width, picture.height);
   const canvas = document.createElement("canvas");

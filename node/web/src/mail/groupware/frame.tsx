@@ -21,10 +21,10 @@ export const useCloseSide = () => useContext(Closes);
 
 function wordsOf(type: FolderType) {
   return {
-    Calendar: { all: t("Calendars"), add: t("New calendar"), loss: t("All events in it are deleted with it, and so are tasks and notes that are kept in it.") },
-    TaskList: { all: t("Lists of tasks"), add: t("New list"), loss: t("All tasks in it are deleted with it.") },
-    Notebook: { all: t("Notebooks"), add: t("New notebook"), loss: t("All notes in it are deleted with it.") },
-    AddressBook: { all: t("Address books"), add: t("New address book"), loss: t("All contacts in it are deleted with it.") },
+    Calendar: { all: t("Calendars"), add: t("New calendar"), loss: t("All events, tasks and notes in this calendar will be deleted.") },
+    TaskList: { all: t("Task lists"), add: t("New list"), loss: t("All tasks in this list will be deleted.") },
+    Notebook: { all: t("Notebooks"), add: t("New notebook"), loss: t("All notes in this notebook will be deleted.") },
+    AddressBook: { all: t("Address books"), add: t("New address book"), loss: t("All contacts in this address book will be deleted.") },
   }[type];
 }
 
@@ -92,7 +92,7 @@ export function Frame({ type, folders = [], choice, add, side, bar, children }: 
 }
 
 function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { folder: Folder; ask: (asked: Asked) => void }) {
-  const right = !folder.mayRead ? t("busy times only") : !folder.mayWrite && t("read only");
+  const right = !folder.mayRead ? t("free/busy only") : !folder.mayWrite && t("read only");
   const name = (
     <span className="gw-folder-name">
       <span dir="auto">{folder.title}</span>
@@ -113,7 +113,7 @@ function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { f
       )}
       {folder.id !== "company" && (
         <Menu position="bottom-end" withInitialFocusPlaceholder={false}>
-          <Menu.Target><Tool icon="more" label={t("More for {name}", { name: folder.label })} /></Menu.Target>
+          <Menu.Target><Tool icon="more" label={t("More actions for {name}", { name: folder.label })} /></Menu.Target>
           <Menu.Dropdown>
             <Menu.Item onClick={() => ask({ what: "edit", folder })}>{type === "AddressBook" ? t("Rename") : t("Name and colour")}</Menu.Item>
             {folder.myRights.mayShare && <Menu.Item onClick={() => ask({ what: "share", folder })}>{t("Share")}</Menu.Item>}

@@ -98,7 +98,7 @@ export const markRead = (target: Target, value: boolean) => apply(target, { keyw
   (value ? plural(n, "{n} message marked as read", "{n} messages marked as read") : plural(n, "{n} message marked as unread", "{n} messages marked as unread")));
 
 export const star = (target: Target, value: boolean) => apply(target, { keyword: "$flagged", value }, (n) =>
-  (value ? plural(n, "{n} message starred", "{n} messages starred") : plural(n, "Star taken from {n} message", "Star taken from {n} messages")));
+  (value ? plural(n, "{n} message starred", "{n} messages starred") : plural(n, "{n} message unstarred", "{n} messages unstarred")));
 
 /** A conversation has a star if any of its messages has; the newest one gets it. */
 export function toggleStar(account: Account, emails: Email[]) {

@@ -55,14 +55,14 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
   const response = await fetch(path, { ...init, headers: { "X-Posthouse-Request": "1", ...init.headers } }).catch((error: unknown) => {
     if (init.signal?.aborted) throw error;
     tell("unreachable", "");
-    throw new Problem(0, "unreachable", t("The server does not answer."), t("Check the connection and try again."));
+    throw new Problem(0, "unreachable", t("The server is not responding."), t("Check the connection and try again."));
   });
   const release = response.headers.get("x-posthouse-release");
   if (release) tell("release", release);
   if (response.ok) return response;
   if (response.status === 401) {
     tell("signed-off", "");
-    throw new Problem(401, "not_signed_on", t("You are not signed on any more."));
+    throw new Problem(401, "not_signed_on", t("You are no longer signed in."));
   }
   throw refusalOf(response.status, await response.json().catch(() => null));
 }
@@ -70,33 +70,33 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
 /** A whole request that was refused. */
 export function refusalOf(status: number, body: unknown): Problem {
   const { message, detail = message, limit } = (body ?? {}) as { message?: string; detail?: string; limit?: string };
-  if (status === 429 || limit === "maxConcurrentRequests") return new Problem(429, "busy", t("The server is busy with your other requests."), t("Try again in a little while."));
-  return new Problem(status, "unknown", detail ? said(sentence(detail)) : t("The server answered with status {status}.", { status }));
+  if (status === 429 || limit === "maxConcurrentRequests") return new Problem(429, "busy", t("The server is busy with your other requests."), t("Try again in a moment."));
+  return new Problem(status, "unknown", detail ? said(sentence(detail)) : t("The server returned status {status}.", { status }));
 }
 
 /** An error of a method or of one record, in words. Its `code` is the type. */
 export function problemOf({ type, description }: SetError): Problem {
   const known: Record<string, string | undefined> = {
     overQuota: t("The mailbox is full. Delete what you do not need, and empty the trash."),
-    notFound: t("It is not there any more."),
-    accountNotFound: t("It is not shared with you any more."),
-    stateMismatch: t("It has been changed elsewhere meanwhile."),
-    serverUnavailable: t("The mailbox cannot be reached at the moment. Try again in a little while."),
+    notFound: t("The item no longer exists."),
+    accountNotFound: t("The item is no longer shared with you."),
+    stateMismatch: t("The item has been changed on another device."),
+    serverUnavailable: t("The mailbox is temporarily unavailable. Try again in a moment."),
   };
   const general: Record<string, string | undefined> = {
-    forbidden: t("You do not have the right to do this."),
-    forbiddenFrom: t("You may not send from this address."),
-    forbiddenMailFrom: t("You may not send from this address."),
-    forbiddenToSend: t("You may not send this message."),
-    rateLimit: t("You have sent too much in a short time. Try again later."),
-    tooLarge: t("It is too large."),
+    forbidden: t("You do not have permission to do this."),
+    forbiddenFrom: t("You do not have permission to send from this address."),
+    forbiddenMailFrom: t("You do not have permission to send from this address."),
+    forbiddenToSend: t("You do not have permission to send this message."),
+    rateLimit: t("You have reached your sending limit. Try again later."),
+    tooLarge: t("The item is too large."),
     tooManyRecipients: t("The message has too many recipients."),
-    alreadyExists: t("It is there already."),
+    alreadyExists: t("The item already exists."),
   };
   const told = sentence(description ?? "");
   // the server speaks English: what is not translated follows what can be said of its type
   const lead = language !== "en" && said(told) === told && general[type];
-  const message = known[type] ?? (!told ? general[type] ?? t("The server has refused it ({type}).", { type }) : lead ? `${lead} (${told})` : said(told));
+  const message = known[type] ?? (!told ? general[type] ?? t("The server rejected the request ({type}).", { type }) : lead ? `${lead} (${told})` : said(told));
   return new Problem(type === "serverUnavailable" ? 503 : 400, type, message);
 }
 

@@ -14,7 +14,7 @@ export function upload(accountId: string, bytes: Blob, progress?: (share: number
     request.setRequestHeader("Content-Type", bytes.type || "application/octet-stream");
     request.upload.onprogress = (event) => progress?.(event.total > 0 ? event.loaded / event.total : 0);
     request.onabort = () => reject(signal?.reason);
-    request.onerror = () => reject(new Problem(0, "unreachable", t("The server does not answer."), t("Check the connection and try again.")));
+    request.onerror = () => reject(new Problem(0, "unreachable", t("The server is not responding."), t("Check the connection and try again.")));
     request.onload = () => {
       const { status } = request;
       if (status < 300) return resolve(request.response as Uploaded);

@@ -40,7 +40,7 @@ async function remove(note: Shown) {
   const id = await idOf(note);
   forget(note.accountId, note.uid);
   if (id) await changing(NOTE, () => destroy(NOTE, note.accountId, id), (list: Note[]) => list.filter((one) => one.id !== id || one.accountId !== note.accountId));
-  if (id || note.title || note.description) notify({ text: t("The note is deleted."), undo: () => changing(NOTE, () => create(NOTE, note.accountId, note)) });
+  if (id || note.title || note.description) notify({ text: t("Note deleted."), undo: () => changing(NOTE, () => create(NOTE, note.accountId, note)) });
 }
 
 export default function NotesPage() {
@@ -110,7 +110,7 @@ export default function NotesPage() {
       <Failure error={folders.error ?? error} again={folders.error ? folders.refetch : refetch} />
       <div className="gw-panes" data-open={note?.uid}>
         <div className="gw-scroll">
-          {(data || books?.length === 0) && found.length === 0 && <Nothing title={text ? t("No note has these words.") : t("No notes yet")} />}
+          {(data || books?.length === 0) && found.length === 0 && <Nothing title={text ? t("No notes match your search.") : t("No notes yet")} />}
           <ul className="gw-list" aria-label={t("Notes")}>
             {found.slice(0, most).map((one) => (
               <li key={one.uid}>
@@ -126,7 +126,7 @@ export default function NotesPage() {
           {found.length > most && <Button m="sm" variant="default" onClick={() => setMost(most + PORTION)}>{t("Show more")}</Button>}
         </div>
         <div>
-          {!note || !book ? <Nothing title={t("No note is chosen.")} /> : (
+          {!note || !book ? <Nothing title={t("Select a note.")} /> : (
             <div className="note-sheet">
               <div className="note-tools">
                 <span role="status" className="gw-dim">{!book.mayWrite ? t("read only") : state?.error ? t("Not saved yet") : state ? t("Saving…") : note.id && t("Saved")}</span>

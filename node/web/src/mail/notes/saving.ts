@@ -100,7 +100,7 @@ function goOnInCopy(key: string) {
   keep(keyOf(note.accountId, uid), { ...note, uid, id: undefined, known: [], title: t("{title} (your version)", { title: note.title }).trim() });
   copies.dispatchEvent(new CustomEvent("copy", { detail: [note.uid, uid] }));
   keep(key, undefined);
-  notify({ text: t("The note was changed elsewhere meanwhile. Both versions are kept."), seconds: Infinity });
+  notify({ text: t("The note was also changed on another device. Both versions have been kept."), seconds: Infinity });
   saveIn(0);
 }
 

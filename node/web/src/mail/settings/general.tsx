@@ -18,7 +18,7 @@ const preferAnew = async (change: Partial<Preferences>) => (await prefer(change)
 
 export function GeneralPage() {
   const now = usePreferences();
-  const browsers = { value: "", label: t("As the browser says") };
+  const browsers = { value: "", label: t("System default") };
   const nameOf = (code: string) => new Intl.DisplayNames(code, { type: "language" }).of(code) ?? code;
   const example = (tag: string) => new Date(EXAMPLE).toLocaleString(tag, { dateStyle: "short", timeStyle: "short", timeZone: "UTC" });
   // the first of January 2024 was a Monday
@@ -28,7 +28,7 @@ export function GeneralPage() {
     <Switch label={label} description={description} checked={now[name]} onChange={(e) => void prefer({ [name]: e.currentTarget.checked })} />
   );
   return (
-    <Page title={t("Settings")} about={t("They hold at every computer, and are saved as you change them.")}>
+    <Page title={t("Settings")} about={t("Settings apply on all your devices and are saved automatically.")}>
       <Part title={t("Language and time")}>
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
           <NativeSelect label={t("Language")} value={now.language} data={[browsers, ...LANGUAGES.map((value) => ({ value, label: nameOf(value) }))]}
@@ -43,17 +43,17 @@ export function GeneralPage() {
       </Part>
       <Part title={t("Reading and writing")}>
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
-          <NativeSelect label={t("Colours")} value={now.scheme} onChange={(e) => void prefer({ scheme: e.currentTarget.value as Preferences["scheme"] })}
+          <NativeSelect label={t("Theme")} value={now.scheme} onChange={(e) => void prefer({ scheme: e.currentTarget.value as Preferences["scheme"] })}
             data={[{ ...browsers, value: "auto" }, { value: "light", label: t("Light") }, { value: "dark", label: t("Dark") }]} />
-          <NativeSelect label={t("Time to undo sending")} value={now.undoSeconds} onChange={(e) => void prefer({ undoSeconds: Number(e.currentTarget.value) })}
-            data={UNDO.map((n) => ({ value: String(n), label: n === 0 ? t("None: it goes at once") : plural(n, "{n} second", "{n} seconds") }))} />
+          <NativeSelect label={t("Undo send period")} value={now.undoSeconds} onChange={(e) => void prefer({ undoSeconds: Number(e.currentTarget.value) })}
+            data={UNDO.map((n) => ({ value: String(n), label: n === 0 ? t("Off (send immediately)") : plural(n, "{n} second", "{n} seconds") }))} />
         </SimpleGrid>
-        {toggle("conversations", t("Conversations"), t("A message and its answers are one entry of the list"))}
-        {toggle("keys", t("Keys of one letter"), t("Such as e to archive; ? shows them all"))}
-        {toggle("plainText", t("Write plain text"), t("New messages have no formatting"))}
+        {toggle("conversations", t("Conversations"), t("Group a message with its replies"))}
+        {toggle("keys", t("Single-key shortcuts"), t("For example, e archives a message. Press ? for the full list."))}
+        {toggle("plainText", t("Compose in plain text"), t("New messages have no formatting"))}
       </Part>
       {now.picturesFrom.length > 0 && (
-        <Part title={t("Senders whose pictures are always shown")}>
+        <Part title={t("Always show remote images from")}>
           {now.picturesFrom.map((sender) => (
             <Group key={sender} justify="space-between" wrap="nowrap">
               <Text size="sm" className="wrap" dir="auto">{sender}</Text>
@@ -77,9 +77,9 @@ function Space() {
   const quotas = useQuery({ queryKey: ["quota"], queryFn: () => call<Got<{ resourceType: string; used: number; hardLimit: number }>>("Quota/get", { ids: null }) });
   const quota = quotas.data?.list.find((one) => one.resourceType === "octets");
   if (!quota) return null;
-  const text = t("{used} of {limit} are used", { used: bytes(quota.used), limit: bytes(quota.hardLimit) });
+  const text = t("{used} of {limit} used", { used: bytes(quota.used), limit: bytes(quota.hardLimit) });
   return (
-    <Part title={t("Space")}>
+    <Part title={t("Storage")}>
       <Progress value={Math.min(100, (100 * quota.used) / quota.hardLimit)} aria-label={text} />
       <Text size="sm">{text}</Text>
     </Part>

@@ -19,9 +19,9 @@ const WaitingPage = lazy(() => import("../compose/waiting"));
 const PARTS = [
   { path: "/settings", label: t("General"), page: <GeneralPage /> },
   { path: "/settings/senders", label: t("Senders and signatures"), page: <IdentitiesPage /> },
-  { path: "/settings/waiting", label: t("Waiting messages"), page: <WaitingPage /> },
+  { path: "/settings/waiting", label: t("Scheduled messages"), page: <WaitingPage /> },
   { path: "/settings/rules", label: t("Rules and out of office"), page: <SortingPage /> },
-  { path: "/settings/sharing", label: t("Shared mail and deputies"), page: <SharingPage /> },
+  { path: "/settings/sharing", label: t("Sharing and delegates"), page: <SharingPage /> },
   { path: "/settings/recover", label: t("Recover deleted items"), page: <RecoverPage /> },
   { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={forget} loss={loss} /> },
 ];

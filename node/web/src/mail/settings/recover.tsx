@@ -9,7 +9,7 @@ import { useKeeping } from "../recoverable";
 
 export default function RecoverPage() {
   return (
-    <Page title={t("Recover deleted items")} about={t("Mail, folders, events, contacts, tasks and notes, whichever program has deleted them. They take none of your space.")}>
+    <Page title={t("Recover deleted items")} about={t("This covers mail, folders, events, contacts, tasks and notes deleted with any client. They do not count towards your quota.")}>
       <CleanOut />
       <Bin home={OWN} />
     </Page>
@@ -24,7 +24,7 @@ function CleanOut() {
   const rules = [...named, { name: t("All other folders"), days: all || null }].filter(({ days }) => days != null);
   return (
     <div>
-      <Text size="sm">{t("Your administrator has old mail deleted:")}</Text>
+      <Text size="sm">{t("A retention policy deletes old mail:")}</Text>
       <List size="sm">
         {rules.map(({ name, days }) => <List.Item key={name}><bdi>{name}</bdi>: {days ? plural(days, "after {n} day", "after {n} days") : t("never")}</List.Item>)}
       </List>

@@ -18,7 +18,7 @@ export type Shares = Record<string, Level>;
 interface Principal { id: string; name: string; email: string | null; type: string }
 
 const properties = ["name", "email", "type"];
-const words = (): Record<Level, string> => ({ busy: t("Sees busy times"), read: t("Reads"), write: t("Reads and changes"), manage: t("Manages and shares") });
+const words = (): Record<Level, string> => ({ busy: t("Can see free/busy"), read: t("Can view"), write: t("Can edit"), manage: t("Can manage and share") });
 
 interface FinderProps { text: string; setText: (text: string) => void; error?: string; without: string[]; choose: (principal: Principal) => void }
 
@@ -44,7 +44,7 @@ function Finder({ text, setText, error, without, choose }: FinderProps) {
   return (
     <Combobox store={combobox} onOptionSubmit={take}>
       <Combobox.Target withExpandedAttribute>
-        <TextInput label={t("Share with")} description={t("Name or address of a colleague or a group")} value={text} data-autofocus
+        <TextInput label={t("Share with")} description={t("Name or address of a user or group")} value={text} data-autofocus
           autoCapitalize="none" spellCheck={false} error={found.error?.message ?? error} onBlur={() => combobox.closeDropdown()}
           onChange={(event) => {
             setText(event.currentTarget.value);
@@ -61,7 +61,7 @@ function Finder({ text, setText, error, without, choose }: FinderProps) {
         <Combobox.Options aria-label={t("Share with")} mah={260} style={{ overflowY: "auto" }}>
           {offered.map(({ id, name, email }) => <Combobox.Option key={id} value={id}><bdi>{name}</bdi> <Text span size="xs">{email}</Text></Combobox.Option>)}
         </Combobox.Options>
-        {offered.length === 0 && <Combobox.Empty>{t("Nobody else has this name.")}</Combobox.Empty>}
+        {offered.length === 0 && <Combobox.Empty>{t("No other user has this name.")}</Combobox.Empty>}
       </Combobox.Dropdown>
     </Combobox>
   );
@@ -104,7 +104,7 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
     <Modal opened onClose={onClose} title={t("Share “{name}”", { name })} size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
       <Stack>
         <Finder text={text} setText={(next) => { setText(next); setError(undefined); }} error={error} without={[accountId, ...Object.keys(shares)]} choose={add} />
-        {Object.keys(shares).length === 0 && <Text size="sm" c="dimmed">{t("It is shared with nobody.")}</Text>}
+        {Object.keys(shares).length === 0 && <Text size="sm" c="dimmed">{t("Not shared.")}</Text>}
         <Stack gap="xs" role="list" aria-label={t("Shared with")} aria-busy={change.isPending}>
           {Object.entries(shares).map(([id, level]) => {
             const who = [...chosen, ...(known.data ?? [])].find((one) => one.id === id);
@@ -114,7 +114,7 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
                 <Group justify="space-between" gap="xs">
                   <div style={{ overflowWrap: "anywhere" }}><Text size="sm" fw={500}><bdi>{called}</bdi></Text><Text size="xs" c="dimmed">{who?.email}</Text></div>
                   <Group gap="xs">
-                    <NativeSelect aria-label={t("What {name} may do", { name: called })} value={level} data={levels.map((value) => ({ value, label: words()[value] }))}
+                    <NativeSelect aria-label={t("Permission for {name}", { name: called })} value={level} data={levels.map((value) => ({ value, label: words()[value] }))}
                       onChange={(event) => change.mutate({ ...shares, [id]: event.currentTarget.value as Level })} />
                     <Button variant="default" aria-label={t("Remove {name}", { name: called })}
                       onClick={() => change.mutate(Object.fromEntries(Object.entries(shares).filter(([other]) => other !== id)))}>{t("Remove")}</Button>

@@ -2,7 +2,7 @@ import { t } from "../../shared/language";
 import { linkTo } from "./address";
 
 export function Missing() {
-  return <div className="shell-empty"><h1>{t("There is no such page.")}</h1><a {...linkTo("/")}>{t("Inbox")}</a></div>;
+  return <div className="shell-empty"><h1>{t("Page not found.")}</h1><a {...linkTo("/")}>{t("Inbox")}</a></div>;
 }
 
 /** Mostly a part of the pages that could not be loaded: the connection has gone, or the node has another release by now. */

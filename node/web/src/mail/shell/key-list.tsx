@@ -7,12 +7,12 @@ import { prefer, usePreferences } from "../preferences";
 import { useFocusBack } from "./focus";
 
 const groups = (): [string, [string, string][]][] => [
-  [t("Moving about"), [
+  [t("Navigation"), [
     ["j", t("Next conversation")], ["k", t("Previous conversation")], ["o", t("Open")], ["u", t("Back to the list")], ["/", t("Search")],
     ["g i", t("Inbox")], ["g d", t("Drafts")], ["g t", t("Sent")], ["g a", t("Archive|folder")], ["g c", t("Contacts")], ["g l", t("Calendar")],
     ["g k", t("Tasks")], ["?", t("This list")],
   ]],
-  [t("Acting"), [
+  [t("Actions"), [
     ["x", t("Select")], ["e", t("Archive")], ["#", t("Delete")], ["!", t("Report as junk")], ["v", t("Move to…")], ["s", t("Star")],
     ["Shift I", t("Mark as read")], ["Shift U", t("Mark as unread")], ["z", t("Undo")], ["c", t("New message")], ["r", t("Reply")],
     ["a", t("Reply all")], ["f", t("Forward")], ["Ctrl Enter", t("Send")],
@@ -24,8 +24,8 @@ export default function KeyList({ onClose }: { onClose: () => void }) {
   const { keys } = usePreferences();
   useFocusBack();
   return (
-    <Modal opened onClose={onClose} title={t("Keys")} size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
-      <Switch mb="md" label={t("Use keys of one letter")} checked={keys} onChange={(event) => void prefer({ keys: event.currentTarget.checked })} />
+    <Modal opened onClose={onClose} title={t("Keyboard shortcuts")} size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
+      <Switch mb="md" label={t("Enable single-key shortcuts")} checked={keys} onChange={(event) => void prefer({ keys: event.currentTarget.checked })} />
       <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "start" }}>
         {groups().map(([title, rows]) => (
           <Table key={title} captionSide="top" verticalSpacing={4} withRowBorders={false}>

@@ -54,17 +54,17 @@ function Person({ showKeys }: { showKeys: () => void }) {
   return (
     <Menu position="bottom-end" width={260} shadow="md" withInitialFocusPlaceholder={false}>
       <Menu.Target>
-        <button type="button" className="shell-person" aria-label={t("Menu of {name}", { name: name || mail })}><Avatar name={name} address={mail} /></button>
+        <button type="button" className="shell-person" aria-label={t("Account menu for {name}", { name: name || mail })}><Avatar name={name} address={mail} /></button>
       </Menu.Target>
       <Menu.Dropdown>
         <Menu.Label><b dir="auto">{name}</b><br />{mail}</Menu.Label>
         <Menu.Item component="a" {...linkTo("/settings/account")}>{t("Your account")}</Menu.Item>
-        <Menu.Item onClick={() => void prefer({ scheme: isDark ? "light" : "dark" })}>{isDark ? t("Light colours") : t("Dark colours")}</Menu.Item>
-        <Menu.Item onClick={showKeys}>{t("Keys")}</Menu.Item>
-        {rights !== "none" && <Menu.Item component="a" href="/admin">{t("Administration")}</Menu.Item>}
+        <Menu.Item onClick={() => void prefer({ scheme: isDark ? "light" : "dark" })}>{isDark ? t("Light theme") : t("Dark theme")}</Menu.Item>
+        <Menu.Item onClick={showKeys}>{t("Keyboard shortcuts")}</Menu.Item>
+        {rights !== "none" && <Menu.Item component="a" href="/admin">{t("Admin console")}</Menu.Item>}
         {appearance().links?.map(({ label, url }) => <Menu.Item key={label + url} component="a" href={url} target="_blank" rel="noreferrer">{label}</Menu.Item>)}
         <Menu.Divider />
-        <Menu.Item onClick={() => void signOff()}>{t("Sign off")}</Menu.Item>
+        <Menu.Item onClick={() => void signOff()}>{t("Sign out")}</Menu.Item>
       </Menu.Dropdown>
     </Menu>
   );
@@ -76,8 +76,8 @@ function Conditions() {
   useEffect(() => onSign("release", (release) => setOutdated(!!start.release && release !== start.release)), []);
   return (
     <div className="shell-conditions" role="status">
-      {!isReachable && <p>{t("No connection. Changes to messages and notes are sent when it is back.")}</p>}
-      {isReachable && isOutdated && <p>{t("There is a new release.")} <button type="button" onClick={() => location.reload()}>{t("Reload")}</button></p>}
+      {!isReachable && <p>{t("You are offline. Changes to messages and notes will be sent when you reconnect.")}</p>}
+      {isReachable && isOutdated && <p>{t("A new version is available.")} <button type="button" onClick={() => location.reload()}>{t("Reload")}</button></p>}
     </div>
   );
 }

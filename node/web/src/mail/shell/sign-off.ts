@@ -44,7 +44,7 @@ export async function loss(): Promise<string | undefined> {
   isLeftElsewhere = false;
   tabs.postMessage("finish");
   await patiently(Promise.all([finish(), after(250)]));
-  return isLeft() || isLeftElsewhere ? t("Some drafts, notes or changes are not saved yet. They are lost if you sign off now.") : undefined;
+  return isLeft() || isLeftElsewhere ? t("Some drafts, notes or changes have not been saved. They will be lost if you sign out now.") : undefined;
 }
 
 export const removeDatabase = (name: string) => new Promise((resolve) => {
@@ -69,7 +69,7 @@ export async function forget() {
 export async function signOff() {
   const text = await loss();
   if (!text) return end();
-  notify({ text: `${t("You are still signed on.")} ${text}`, isError: true, seconds: 60, action: { label: t("Sign off anyway"), run: end } });
+  notify({ text: `${t("You are still signed in.")} ${text}`, isError: true, seconds: 60, action: { label: t("Sign out anyway"), run: end } });
 }
 
 async function end() {
@@ -77,8 +77,8 @@ async function end() {
     await api("delete", "/session");
   } catch (error) {
     if (!(error instanceof Problem && error.status === 401)) {
-      const text = t("The server does not answer, so you are still signed on. What is stored in this browser can be removed, unsent drafts too.");
-      return void notify({ text, isError: true, seconds: 30, action: { label: t("Remove it"), run: forget } });
+      const text = t("The server is not responding, so you are still signed in. You can remove the data stored in this browser, including unsent drafts.");
+      return void notify({ text, isError: true, seconds: 30, action: { label: t("Remove local data"), run: forget } });
     }
   }
   await forget();

@@ -15,7 +15,7 @@ export function TaskEditor({ task, list, lists, zone, onClose }: { task: Task; l
   const action = useAction();
   const save = async () => {
     const { day, ...patch } = difference(before, draft);
-    if (!isSame(before, draft)) await changeTask(task, { ...patch, ...(day !== undefined && dueOn(task, draft.day, zone)) }, t("The task is saved."));
+    if (!isSame(before, draft)) await changeTask(task, { ...patch, ...(day !== undefined && dueOn(task, draft.day, zone)) }, t("Task saved."));
     onClose();
   };
   return (

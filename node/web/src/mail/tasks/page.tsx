@@ -81,7 +81,7 @@ export default function TasksPage() {
   const found = sorted.filter(({ task }) => hasWords(text, task.title, task.description));
   const [pending, done] = [found.filter(({ task }) => !isDone(task)), found.filter(({ task }) => isDone(task)).reverse()];
   const when = (due?: Local) => (due ? Math.sign(daysBetween(now, due.toPlainDate())) + 1 : 3);
-  const groups = [t("Overdue"), t("Today"), t("Later"), t("Without a date")].map((name, place) => ({ name, rows: pending.slice(0, most).filter(({ due }) => when(due) === place) }));
+  const groups = [t("Overdue"), t("Today"), t("Later"), t("No due date")].map((name, place) => ({ name, rows: pending.slice(0, most).filter(({ due }) => when(due) === place) }));
   const rows = (name: string, some: typeof found) => (
     <ul className="gw-list" aria-label={name}>
       {some.map(({ task, due }) => (
@@ -107,7 +107,7 @@ export default function TasksPage() {
       <div className="gw-scroll" tabIndex={-1}>
         <div className="task-sheet">
           {list?.mayWrite && <QuickAdd list={list} />}
-          {data && pending.length === 0 && <Nothing title={text ? t("No open task has these words.") : t("Nothing to do")} />}
+          {data && pending.length === 0 && <Nothing title={text ? t("No open tasks match your search.") : t("Nothing to do")} />}
           {groups.map(({ name, rows: some }) => some.length > 0 && <section key={name}><h2>{name}</h2>{rows(name, some)}</section>)}
           {done.length > 0 && (
             <section>

@@ -66,11 +66,11 @@ export async function changeTask(task: Task, patch: Patch, text?: string) {
 
 export function tick(task: Task) {
   return isDone(task)
-    ? changeTask(task, { progress: "needs-action", percentComplete: 0 }, t("The task is open again."))
-    : changeTask(task, { progress: "completed", percentComplete: 100 }, t("The task is done."));
+    ? changeTask(task, { progress: "needs-action", percentComplete: 0 }, t("Task reopened."))
+    : changeTask(task, { progress: "completed", percentComplete: 100 }, t("Task completed."));
 }
 
 export async function removeTask(task: Task) {
   await changing(TASK, () => destroy(TASK, task.accountId, task.id), (list: Task[]) => list.filter((one) => !is(task)(one)));
-  notify({ text: t("The task is deleted."), undo: () => addTask(task.accountId, { ...task }) });
+  notify({ text: t("Task deleted."), undo: () => addTask(task.accountId, { ...task }) });
 }

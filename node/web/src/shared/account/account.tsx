@@ -24,10 +24,10 @@ export function AccountPage({ about, ...leaving }: Leaving & { about?: ReactNode
   const failures = useQuery({ queryKey: ["own-failures"], queryFn: () => api("get", "/session/failures") });
   if (!session) return null;
   const facts: [string, string][] = [
-    [t("Login name"), session.name],
-    [t("Mail address"), session.mail || "—"],
-    [t("Signed on by"), session.mechanism],
-    [t("May administer"), rightsLabel(session.rights)],
+    [t("User name"), session.name],
+    [t("Email address"), session.mail || "—"],
+    [t("Sign-in method"), session.mechanism],
+    [t("Administrator role"), rightsLabel(session.rights)],
   ];
   return (
     <Page title={t("Your account")} actions={<SignOutEverywhere {...leaving} />} about={about}>
@@ -41,11 +41,11 @@ export function AccountPage({ about, ...leaving }: Leaving & { about?: ReactNode
       <Calendars home={OWN} actions={<Devices />} />
       <Rooms />
       <Credentials session={session} />
-      <MoveOut of="/session" title={t("Take everything along")} text={t("Your mail, calendars and contacts in one ZIP file.")} />
+      <MoveOut of="/session" title={t("Export your data")} text={t("Download your mail, calendars and contacts as one ZIP file.")} />
       <Stack gap="xs">
-        <Title order={2} size="h4">{t("Failed sign-ons with your name")}</Title>
+        <Title order={2} size="h4">{t("Failed sign-ins to your account")}</Title>
         <Loaded query={failures}>
-          {(found) => found.length === 0 ? <Empty title={t("There were none")} /> : <Failures failures={found} />}
+          {(found) => found.length === 0 ? <Empty title={t("No failed sign-ins")} /> : <Failures failures={found} />}
         </Loaded>
       </Stack>
     </Page>
@@ -64,8 +64,8 @@ function Credentials({ session }: { session: WhoAmI }) {
       <Stack gap="lg">
         <Paper withBorder p="md">
           <Stack gap="xs">
-            <Title order={2} size="h4">{t("Application passwords")}</Title>
-            <Text size="sm">{t("A mail program or a device gets a password of its own, so that it need not know yours. You can revoke each by itself.")}</Text>
+            <Title order={2} size="h4">{t("App passwords")}</Title>
+            <Text size="sm">{t("An app password lets a mail client or device sign in without your account password. You can revoke each one separately.")}</Text>
             <Loaded query={credentials}>
               {(found) => (
                 <AppPasswords passwords={found.app_passwords} login={session.mail || session.name} proof={{ code: found.totp }}
@@ -89,7 +89,7 @@ function OwnCertificates({ code }: { code: boolean }) {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Title order={2} size="h4">{t("Certificates")}</Title>
-        <Text size="sm">{t("A mail program or a device can sign on with a certificate in place of a password.")}</Text>
+        <Text size="sm">{t("A mail client or device can sign in with a certificate instead of a password.")}</Text>
         <Certificates certificates={found.data.certificates} proof={{ code }} add={(body) => api("post", "/session/certificates", { body })}
           remove={(certificate) => api("delete", "/session/certificates", { query: { certificate } })} />
       </Stack>

@@ -15,8 +15,8 @@ export function Devices() {
       <Button component="a" href="/api/v1/session/apple-profile" variant="default">{t("Set up iPhone, iPad or Mac")}</Button>
       <Button variant="default" onClick={() => setShown(true)}>{t("QR code")}</Button>
       <Editor title={t("Set up a phone")} opened={shown} onClose={() => setShown(false)}>
-        <Center><Paper p="xs" bg="white"><QRCodeSVG value={`https://${host}/account`} size={208} level="M" title={t("The address of this page as a picture to scan")} /></Paper></Center>
-        <Text size="sm">{t("Point the camera at it, sign on, and choose “Set up iPhone, iPad or Mac”. The picture has no password.")}</Text>
+        <Center><Paper p="xs" bg="white"><QRCodeSVG value={`https://${host}/account`} size={208} level="M" title={t("QR code with the address of this page")} /></Paper></Center>
+        <Text size="sm">{t("Scan the code with the camera, sign in, and choose “Set up iPhone, iPad or Mac”. The code contains no password.")}</Text>
       </Editor>
     </>
   );

@@ -21,7 +21,7 @@ export function ChangePassword({ name }: { name: string }) {
         <Loaded query={own}>
           {(found) => found.can_change
             ? <Form name={name} own={found} />
-            : <Text size="sm">{t("Your password lives in the company’s directory. Change it at a computer of the domain, or ask your administrator.")}</Text>}
+            : <Text size="sm">{t("Your password is managed by the company’s directory. Change it on a domain computer, or ask your administrator.")}</Text>}
         </Loaded>
       </Stack>
     </Paper>
@@ -30,9 +30,9 @@ export function ChangePassword({ name }: { name: string }) {
 
 function about(own: Own): string {
   const parts = [
-    own.in_directory ? t("It is the password of your computer, too.") : "",
-    own.changed ? t("Set {time}.", { time: when(own.changed) }) : "",
-    own.expires ? t("To be changed before {time}.", { time: when(own.expires) }) : "",
+    own.in_directory ? t("This also changes the password that you use to sign in to your computer.") : "",
+    own.changed ? t("Last changed {time}.", { time: when(own.changed) }) : "",
+    own.expires ? t("Expires {time}.", { time: when(own.expires) }) : "",
   ];
   return parts.filter(Boolean).join(" ");
 }
@@ -65,15 +65,15 @@ function Form({ name, own }: { name: string; own: Own }) {
     <form onSubmit={submit}>
       <Stack>
         {about(own) && <Text size="sm" c="dimmed">{about(own)}</Text>}
-        <PasswordInput label={t("Password until now")} value={old} onChange={(e) => setOld(e.currentTarget.value)} autoComplete="current-password"
+        <PasswordInput label={t("Current password")} value={old} onChange={(e) => setOld(e.currentTarget.value)} autoComplete="current-password"
           error={wantsCode(change.error) ? undefined : fieldError(change.error, "old")} />
         <NewPasswordFields password={password} set={setPassword} name={name} rules={own.rules} inDirectory={own.in_directory} error={fieldError(change.error, "new")} />
         {asksForCode && (
-          <TextInput label={t("Code of your authenticator, or a recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
+          <TextInput label={t("Verification code or recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
             autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} />
         )}
         <ProblemAlert error={change.error} />
-        {change.isSuccess && <Alert color="green" variant="light" role="status" title={t("Your password is changed")} />}
+        {change.isSuccess && <Alert color="green" variant="light" role="status" title={t("Your password has been changed")} />}
         <Group><Button type="submit" loading={change.isPending} disabled={!ready}>{t("Change")}</Button></Group>
       </Stack>
     </form>

@@ -16,10 +16,10 @@ export function Rooms() {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Title order={2} size="h4">{t("Rooms and equipment")}</Title>
-        <Text size="sm">{t("You book them by inviting them. Your programs show the calendars of those that you tick.")}</Text>
+        <Text size="sm">{t("To book a room or equipment, invite it to an event. Select the ones whose calendars your calendar apps should show.")}</Text>
         <SimpleGrid cols={{ base: 1, xs: 2, sm: 4 }}>
           {rooms.map(({ room, subscribed, managed }) => (
-            <Checkbox key={room.id} label={room.name} checked={subscribed} disabled={managed} description={managed ? t("You look after it") : undefined}
+            <Checkbox key={room.id} label={room.name} checked={subscribed} disabled={managed} description={managed ? t("You manage it") : undefined}
               onChange={(e) => show.mutate({ owner: room.id, subscribed: e.currentTarget.checked })} />
           ))}
         </SimpleGrid>

@@ -21,21 +21,21 @@ export function SecondFactor({ state }: { state: Schemas["CredentialsView"] }) {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} size="h4">{t("Second factor")}</Title>
+          <Title order={2} size="h4">{t("Two-factor authentication")}</Title>
           <Badge color={state.totp ? "green" : "gray"} variant="light">{state.totp ? t("on") : t("off")}</Badge>
         </Group>
         {state.totp ? (
           <Text size="sm">
-            {t("These pages ask for the code of your authenticator.")} {plural(state.recovery_codes, "{n} recovery code is left.", "{n} recovery codes are left.")}
-            {state.recovery_codes < FEW && ` ${t("For new ones, turn it off and on again.")}`}
+            {t("Signing in with a browser requires a code from your authenticator app.")} {plural(state.recovery_codes, "{n} recovery code is left.", "{n} recovery codes are left.")}
+            {state.recovery_codes < FEW && ` ${t("To get new codes, turn two-factor authentication off and on again.")}`}
           </Text>
         ) : (
-          <Text size="sm">{t("With it, a stolen password is not enough: these pages also ask for a code that your telephone shows. Mail programs then need application passwords.")}</Text>
+          <Text size="sm">{t("Protect your account against a stolen password: signing in with a browser also requires a code from your phone. Mail clients then need app passwords.")}</Text>
         )}
         <Group>
           {state.totp
-            ? <Button variant="default" onClick={() => setDialog("off")}>{t("Turn it off")}</Button>
-            : <Button variant="default" onClick={() => setDialog("on")}>{t("Turn it on")}</Button>}
+            ? <Button variant="default" onClick={() => setDialog("off")}>{t("Turn off")}</Button>
+            : <Button variant="default" onClick={() => setDialog("on")}>{t("Turn on")}</Button>}
         </Group>
       </Stack>
       {dialog === "on" && <TurnOn close={close} />}
@@ -56,25 +56,25 @@ function TurnOn({ close }: { close: () => void }) {
   });
   if (confirm.data) {
     return (
-      <Editor title={t("The second factor is on")} opened onClose={close} keep>
+      <Editor title={t("Two-factor authentication is on")} opened onClose={close} keep>
         <ShownOnce label={t("Recovery codes")} value={confirm.data.recovery_codes.join("\n")} file="posthouse-recovery-codes.txt"
-          about={t("Each of them works once in place of a code, if the telephone is lost. Print them, or keep them where you keep passwords.")} />
+          about={t("If you lose your phone, you can use each code once instead of a verification code. Print the codes or store them in a password manager.")} />
         <Text size="sm">{t("Your sessions in other browsers have ended.")}</Text>
       </Editor>
     );
   }
   if (begin.data) {
     return (
-      <Editor title={t("Turn the second factor on")} opened onClose={close} busy={confirm.isPending} error={confirm.error} save={t("Turn it on")} onSave={() => confirm.mutate()}>
+      <Editor title={t("Set up two-factor authentication")} opened onClose={close} busy={confirm.isPending} error={confirm.error} save={t("Turn on")} onSave={() => confirm.mutate()}>
         <Key made={begin.data} />
-        <TextInput label={t("Code that the telephone shows now")} value={code} onChange={(e) => setCode(e.currentTarget.value)} inputMode="numeric" required withAsterisk={false}
+        <TextInput label={t("Verification code")} value={code} onChange={(e) => setCode(e.currentTarget.value)} inputMode="numeric" required withAsterisk={false}
           autoComplete="one-time-code" error={fieldError(confirm.error, "code")} data-autofocus />
       </Editor>
     );
   }
   return (
-    <Editor title={t("Turn the second factor on")} opened onClose={close} busy={begin.isPending} error={begin.error} save={t("Continue")} onSave={() => begin.mutate()}>
-      <Text size="sm">{t("You need an authenticator on your telephone, such as Aegis, Google Authenticator or that of your password manager.")}</Text>
+    <Editor title={t("Set up two-factor authentication")} opened onClose={close} busy={begin.isPending} error={begin.error} save={t("Continue")} onSave={() => begin.mutate()}>
+      <Text size="sm">{t("You need an authenticator app on your phone, such as Aegis, Google Authenticator or your password manager.")}</Text>
       <ProofFields proof={proof} set={setProof} withCode={false} error={begin.error} />
     </Editor>
   );
@@ -84,9 +84,9 @@ function TurnOn({ close }: { close: () => void }) {
 function Key({ made }: { made: Schemas["NewTotpView"] }) {
   return (
     <Group align="flex-start" wrap="wrap">
-      <Paper p="xs" bg="white"><QRCodeSVG value={made.uri} size={192} level="M" title={t("The key as a picture to scan")} /></Paper>
+      <Paper p="xs" bg="white"><QRCodeSVG value={made.uri} size={192} level="M" title={t("QR code with the key")} /></Paper>
       <Stack gap="xs" flex={1} miw={220}>
-        <Text size="sm">{t("Scan this with the authenticator, or type the key into it:")}</Text>
+        <Text size="sm">{t("Scan the code with the authenticator app, or enter the key manually:")}</Text>
         <Code block className="pre" aria-label={t("Key")}>{made.secret.match(/.{1,4}/g)?.join(" ")}</Code>
         <Group>
           <CopyButton value={made.secret}>
@@ -110,8 +110,8 @@ function TurnOff({ close }: { close: () => void }) {
     onError: () => setProof({ ...proof, code: "" }),
   });
   return (
-    <Editor title={t("Turn the second factor off")} opened onClose={close} busy={off.isPending} error={off.error} save={t("Turn it off")} onSave={() => off.mutate()}>
-      <Text size="sm">{t("The password alone is then enough for these pages. The recovery codes are worth nothing any more.")}</Text>
+    <Editor title={t("Disable two-factor authentication")} opened onClose={close} busy={off.isPending} error={off.error} save={t("Turn off")} onSave={() => off.mutate()}>
+      <Text size="sm">{t("You will sign in with your password alone, and your recovery codes will stop working.")}</Text>
       <ProofFields proof={proof} set={setProof} withCode error={off.error} />
     </Editor>
   );

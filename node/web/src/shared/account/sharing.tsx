@@ -5,7 +5,7 @@ import { MailFolders } from "../parts/sharing/mail-folders";
 
 export function SharingPage() {
   return (
-    <Page title={t("Shared mail and deputies")} about={t("Who sees your folders, and who acts in your name. Calendars and contacts are shared on the page Your account.")}>
+    <Page title={t("Sharing and delegates")} about={t("Choose who can see your folders and who can act on your behalf. To share calendars and contacts, open Your account.")}>
       <MailFolders home={OWN} kind="person" />
     </Page>
   );

@@ -57,27 +57,27 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
             </>
           )}
           {asksForCode && (
-            <TextInput label={t("Code of your authenticator, or a recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
+            <TextInput label={t("Verification code or recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
               autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} required withAsterisk={false} autoFocus />
           )}
           {props.asksWhere && (
-            <Checkbox label={t("This is a public computer")} description={t("Nothing of your mail is kept on it")} checked={isPublic} onChange={(e) => setPublic(e.currentTarget.checked)} />
+            <Checkbox label={t("This is a public computer")} description={t("No mail is stored in this browser")} checked={isPublic} onChange={(e) => setPublic(e.currentTarget.checked)} />
           )}
           {!(form.error instanceof Problem && form.error.code === "password_expired") && <ProblemAlert error={form.error} />}
-          <Button type="submit" loading={form.isPending} fullWidth>{expired === null ? t("Sign on") : t("Change the password and sign on")}</Button>
+          <Button type="submit" loading={form.isPending} fullWidth>{expired === null ? t("Sign in") : t("Change password and sign in")}</Button>
         </Stack>
       </form>
       {props.tickets && (
         <>
           <Divider label={t("or")} />
           <Button variant="default" loading={ticket.isPending} onClick={() => { form.reset(); ticket.mutate(); }}>
-            {t("Use this computer’s sign-on")}
+            {t("Use single sign-on")}
           </Button>
         </>
       )}
       {ticket.error && (
         <Text size="sm" c="red" role="alert">
-          {t("Your browser did not send a valid ticket. It must trust this address for integrated sign-on, and the computer must be a member of the domain. Use name and password instead.")}
+          {t("Your browser did not send a valid Kerberos ticket. It must trust this address for integrated authentication, and the computer must be joined to the domain. Sign in with your name and password instead.")}
         </Text>
       )}
     </>

@@ -24,10 +24,10 @@ export function SignOutEverywhere({ signedOff, loss }: Leaving) {
   const look = useMutation({ mutationFn: async () => loss?.(), networkMode: "always" });
   return (
     <>
-      <Button variant="default" onClick={() => { setAsking(true); look.mutate(); }}>{t("Sign off everywhere")}</Button>
-      <Confirm opened={asking} title={t("Sign off everywhere?")} action={t("Sign off everywhere")} busy={look.isPending || end.isPending} error={end.error}
+      <Button variant="default" onClick={() => { setAsking(true); look.mutate(); }}>{t("Sign out everywhere")}</Button>
+      <Confirm opened={asking} title={t("Sign out everywhere?")} action={t("Sign out everywhere")} busy={look.isPending || end.isPending} error={end.error}
         onConfirm={() => end.mutate()} onClose={() => setAsking(false)}>
-        <Text>{t("All your sessions end: in all browsers, this one too, and in all mail programs. Programs that know a password sign on again by themselves.")}</Text>
+        <Text>{t("This ends your sessions in all browsers, including this one, and in all mail clients. Clients with a saved password sign in again automatically.")}</Text>
         {look.data && <Text fw={700} role="alert">{look.data}</Text>}
       </Confirm>
     </>

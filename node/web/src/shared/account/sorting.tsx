@@ -19,12 +19,12 @@ type Away = Schemas["Away"];
 type Action = Schemas["Action"];
 
 const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
-  { value: "move", label: t("Move it into a folder"), asks: t("Folder") },
-  { value: "copy", label: t("Copy it into a folder"), asks: t("Folder") },
-  { value: "read", label: t("Mark it as read") },
-  { value: "flag", label: t("Mark it as important") },
-  { value: "forward", label: t("Send it to another address as well"), asks: t("Address") },
-  { value: "delete", label: t("Delete it") },
+  { value: "move", label: t("Move to folder"), asks: t("Folder") },
+  { value: "copy", label: t("Copy to folder"), asks: t("Folder") },
+  { value: "read", label: t("Mark as read") },
+  { value: "flag", label: t("Mark as important") },
+  { value: "forward", label: t("Forward a copy"), asks: t("Address") },
+  { value: "delete", label: t("Delete the message") },
 ];
 
 export function SortingPage() {
@@ -35,13 +35,13 @@ export function SortingPage() {
     onSuccess: (saved) => queries.setQueryData(["own-rules"], saved),
   });
   return (
-    <Page title={t("Mail rules")} about={t("They work on the server: also while your computer is off.")}>
+    <Page title={t("Mail rules")} about={t("Rules run on the server, even when your computer is off.")}>
       <Loaded query={sorting}>
         {(found) => (
           <Stack gap="lg">
             {found.by_hand && (
-              <Alert color="yellow" variant="light" title={t("The script {name} is in use, which was written by hand", { name: found.by_hand })}>
-                <Stack gap="xs"><Text size="sm">{t("What you save here takes its place. It stays stored under its name.")}</Text><Code block className="wrap">{found.text}</Code></Stack>
+              <Alert color="yellow" variant="light" title={t("The custom Sieve script {name} is active", { name: found.by_hand })}>
+                <Stack gap="xs"><Text size="sm">{t("Saving here deactivates that script but does not delete it.")}</Text><Code block className="wrap">{found.text}</Code></Stack>
               </Alert>
             )}
             <AwayForm before={found.rules.away ?? {}} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />
@@ -52,7 +52,7 @@ export function SortingPage() {
         )}
       </Loaded>
       <Senders of="own" load={() => api("get", "/session/senders")} save={(body) => api("put", "/session/senders", { body })}
-        text={t("Only for you: unwanted mail goes into your Junk, wanted mail never does. Moving a message into Junk or out of it teaches the server, too.")} />
+        text={t("These lists apply only to you. Mail from blocked senders goes to Junk, and mail from safe senders does not. Moving a message into or out of Junk also trains the spam filter.")} />
     </Page>
   );
 }
@@ -68,24 +68,24 @@ function AwayForm(props: { before: Away; busy: boolean; save: (away: Away) => Pr
       <Stack>
         <Group justify="space-between">
           <Title order={2} size="h4">{t("Out of office")}</Title>
-          <Switch label={t("Answer for me")} checked={away.enabled ?? false} onChange={(e) => change({ enabled: e.currentTarget.checked })} />
+          <Switch label={t("Send automatic replies")} checked={away.enabled ?? false} onChange={(e) => change({ enabled: e.currentTarget.checked })} />
         </Group>
         {away.enabled && (
           <>
             <Group>
-              <TextInput type="date" label={t("First day")} description={t("Empty: now")} value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
-              <TextInput type="date" label={t("Last day")} description={t("Empty: until you turn it off")} value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
+              <TextInput type="date" label={t("First day")} description={t("Leave blank to start now")} value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
+              <TextInput type="date" label={t("Last day")} description={t("Leave blank for no end date")} value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
             </Group>
-            <TextInput label={t("Subject")} description={t("Empty: that of the message")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
-            <Textarea label={apart ? t("Answer to colleagues") : t("Answer")} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
-            <Checkbox label={t("Only colleagues get an answer")} checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
+            <TextInput label={t("Subject")} description={t("Leave blank to use the original subject")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
+            <Textarea label={apart ? t("Reply to colleagues") : t("Reply text")} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
+            <Checkbox label={t("Reply only to colleagues")} checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
             {!away.colleagues_only && (
-              <Checkbox label={t("Others get another answer")} checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
+              <Checkbox label={t("Different reply for external senders")} checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
             )}
             {apart && !away.colleagues_only && (
-              <Textarea label={t("Answer to others")} autosize minRows={4} value={away.outside ?? ""} onChange={(e) => change({ outside: e.currentTarget.value })} />
+              <Textarea label={t("Reply to external senders")} autosize minRows={4} value={away.outside ?? ""} onChange={(e) => change({ outside: e.currentTarget.value })} />
             )}
-            <Text size="sm" c="dimmed">{t("Everybody gets it once a day at most; lists and programs get none.")}</Text>
+            <Text size="sm" c="dimmed">{t("Each sender gets at most one reply a day. Mailing lists and automated senders get none.")}</Text>
           </>
         )}
         <ProblemAlert error={save.error} />
@@ -110,7 +110,7 @@ function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; reset: 
           <Title order={2} size="h4">{t("Rules")}</Title>
           <Button variant="default" onClick={() => setOpened(-1)}>{t("Add a rule")}</Button>
         </Group>
-        {rules.length === 0 ? <Empty title={t("There are no rules")}>{t("All mail goes into the inbox.")}</Empty> : (
+        {rules.length === 0 ? <Empty title={t("There are no rules")}>{t("All mail is delivered to the inbox.")}</Empty> : (
           <Listing label={t("Rules")} rows={rules.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
             columns={[
               { title: t("Rule"), cell: ({ rule }) => rule.name || t("(no name)") },
@@ -149,17 +149,17 @@ function RuleEditor(props: { before?: Rule; busy: boolean; error: unknown; close
           const text = "with" in action ? action.with : "";
           return (
             <Group key={at} gap="xs">
-              <Select aria-label={t("What is done")} flex="1 1 14rem" data={ACTIONS} value={action.do} allowDeselect={false} onChange={(value) => setAction(at, make((value ?? "move") as Action["do"], text))} />
+              <Select aria-label={t("Action")} flex="1 1 14rem" data={ACTIONS} value={action.do} allowDeselect={false} onChange={(value) => setAction(at, make((value ?? "move") as Action["do"], text))} />
               {asks && <TextInput aria-label={asks} placeholder={asks} flex="1 1 10rem" value={text} onChange={(e) => setAction(at, make(action.do, e.currentTarget.value))} />}
               <CloseButton aria-label={t("Remove this action")} onClick={() => setAction(at, null)} />
             </Group>
           );
         })}
-        <Group><Button variant="default" size="compact-sm" onClick={() => setRule({ ...rule, actions: [...actions, { do: "read" }] })}>{t("Do something else as well")}</Button></Group>
+        <Group><Button variant="default" size="compact-sm" onClick={() => setRule({ ...rule, actions: [...actions, { do: "read" }] })}>{t("Add action")}</Button></Group>
       </Stack>
-      <Checkbox label={t("Try the later rules as well")} checked={rule.go_on ?? false} onChange={(e) => setRule({ ...rule, go_on: e.currentTarget.checked })} />
-      <Checkbox label={t("For spam, too")} checked={rule.even_junk ?? false} onChange={(e) => setRule({ ...rule, even_junk: e.currentTarget.checked })} />
-      <Switch label={t("In use")} checked={!rule.disabled} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
+      <Checkbox label={t("Continue with other rules")} checked={rule.go_on ?? false} onChange={(e) => setRule({ ...rule, go_on: e.currentTarget.checked })} />
+      <Checkbox label={t("Also apply to junk mail")} checked={rule.even_junk ?? false} onChange={(e) => setRule({ ...rule, even_junk: e.currentTarget.checked })} />
+      <Switch label={t("Enabled")} checked={!rule.disabled} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
       <ProblemAlert error={props.error} />
     </Editor>
   );

@@ -70,7 +70,7 @@ export async function raw(method: string, path: string, body?: unknown): Promise
   try {
     response = await fetch(`/api/v1${path}`, { method: method.toUpperCase(), headers, body: content });
   } catch {
-    throw new Problem(0, "unreachable", t("The server does not answer."), t("Check the connection and try again."));
+    throw new Problem(0, "unreachable", t("The server is not responding."), t("Check the connection and try again."));
   }
   if (!response.ok) throw await problem(response);
   return response;
@@ -81,7 +81,7 @@ async function problem(response: Response): Promise<Problem> {
     const it = (await response.json()) as Schemas["Problem"];
     return new Problem(it.status, it.code, said(sentence(it.message)), said(sentence(it.remedy ?? "")), it.field ?? undefined);
   } catch {
-    return new Problem(response.status, "unknown", t("The server answered with status {status}.", { status: response.status }));
+    return new Problem(response.status, "unknown", t("The server returned status {status}.", { status: response.status }));
   }
 }
 

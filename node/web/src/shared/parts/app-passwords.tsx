@@ -33,25 +33,25 @@ export function AppPasswords(props: {
   return (
     <Stack gap="xs">
       {props.passwords.length === 0 ? (
-        <Text size="sm" c="dimmed">{t("There are none.")}</Text>
+        <Text size="sm" c="dimmed">{t("None.")}</Text>
       ) : (
-        <Stack gap="xs" role="list" aria-label={t("Application passwords")}>
+        <Stack gap="xs" role="list" aria-label={t("App passwords")}>
           {props.passwords.map((one) => (
             <Paper key={one.id} withBorder p="sm" role="listitem">
               <Group justify="space-between" wrap="nowrap">
                 <div>
                   <Text fw={600} className="wrap">{one.name}</Text>
                   <Text size="sm" className="wrap">{servicesLabel(one.services)}</Text>
-                  <Text size="sm" c="dimmed" className="wrap">{lastUse(one)}; {t("made {time}", { time: when(one.created) })}</Text>
+                  <Text size="sm" c="dimmed" className="wrap">{lastUse(one)}; {t("created {time}", { time: when(one.created) })}</Text>
                 </div>
                 <RemoveButton label={t("Revoke")} what={one.name} onRemoved={() => undefined} remove={() => props.revoke(one.id)}
-                  consequence={t("The program that uses it can no longer sign on, and its open connections end.")} />
+                  consequence={t("The client that uses this password can no longer sign in, and its connections are closed.")} />
               </Group>
             </Paper>
           ))}
         </Stack>
       )}
-      <Group><Button variant="default" onClick={() => setAdding(true)}>{t("Add an application password")}</Button></Group>
+      <Group><Button variant="default" onClick={() => setAdding(true)}>{t("Add an app password")}</Button></Group>
       {adding && <AppPasswordEditor login={props.login} proof={props.proof} make={props.make} close={() => setAdding(false)} />}
     </Stack>
   );
@@ -83,17 +83,17 @@ function AppPasswordEditor(props: {
   if (make.data) {
     return (
       <Editor title={name} opened onClose={props.close} keep>
-        <ShownOnce label={t("Application password")} value={make.data.password} about={t("Type it into the program in place of the account’s password. It cannot be shown again.")} />
-        <Text size="sm" className="wrap">{t("The name to sign on with is {name}.", { name: props.login })}</Text>
+        <ShownOnce label={t("App password")} value={make.data.password} about={t("Enter this in the client instead of the account password. It will not be shown again.")} />
+        <Text size="sm" className="wrap">{t("The user name is {name}.", { name: props.login })}</Text>
       </Editor>
     );
   }
   return (
-    <Editor title={t("Add an application password")} opened onClose={props.close} busy={make.isPending} error={make.error} save={t("Make it")}
+    <Editor title={t("Add an app password")} opened onClose={props.close} busy={make.isPending} error={make.error} save={t("Create")}
       onSave={() => ticks.length > 0 && make.mutate()}>
-      <TextInput label={t("What is it for?")} description={t("Such as the device: you find it by this name when you revoke it")} required value={name}
+      <TextInput label={t("Device or app")} description={t("A name that helps you find the password when you need to revoke it")} required value={name}
         onChange={(e) => setName(e.currentTarget.value)} error={fieldError(make.error, "name")} data-autofocus />
-      <ServiceChoice label={t("It works for")} of={PROGRAMS} ticks={ticks} set={setTicks} error={fieldError(make.error, "services")} />
+      <ServiceChoice label={t("Allowed services")} of={PROGRAMS} ticks={ticks} set={setTicks} error={fieldError(make.error, "services")} />
       {props.proof && <ProofFields proof={proof} set={setProof} withCode={props.proof.code} error={make.error} />}
     </Editor>
   );

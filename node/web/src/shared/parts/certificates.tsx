@@ -25,7 +25,7 @@ export function GoodUntil({ ends }: { ends?: number | null }) {
 /** A file with a certificate. */
 export function CertificateFile(props: { label: string; file: File | null; set: (file: File | null) => void; error?: string }) {
   return (
-    <Input.Wrapper label={props.label} description={t("PEM or DER (.pem, .crt, .cer); a private key in it is not sent")} error={props.error} labelElement="div">
+    <Input.Wrapper label={props.label} description={t("PEM or DER (.pem, .crt, .cer). A private key in the file is not uploaded.")} error={props.error} labelElement="div">
       <Group mt={6} mb={4}>
         <FileButton onChange={props.set} accept=".pem,.crt,.cer,.der" inputProps={{ "aria-label": props.label }}>
           {(button) => <Button {...button} variant="default">{props.file?.name ?? t("Choose a file")}</Button>}
@@ -52,20 +52,20 @@ export function Certificates(props: {
   return (
     <Stack gap="xs">
       {props.certificates.length === 0 ? (
-        <Text size="sm" c="dimmed">{t("There are none.")}</Text>
+        <Text size="sm" c="dimmed">{t("None.")}</Text>
       ) : (
         <Stack gap="xs" role="list" aria-label={t("Certificates")}>
           {props.certificates.map((one) => (
             <Paper key={one.id} withBorder p="sm" role="listitem">
               <Group justify="space-between" wrap="nowrap" align="flex-start">
                 <div>
-                  <Text fw={600} className="wrap">{one.label || one.subject || t("Without a name")}</Text>
+                  <Text fw={600} className="wrap">{one.label || one.subject || t("Unnamed")}</Text>
                   {one.label && one.subject && <Text size="sm" className="wrap">{one.subject}</Text>}
-                  <Text size="sm">{t("Good until:")} <GoodUntil ends={one.ends} /></Text>
+                  <Text size="sm">{t("Valid until:")} <GoodUntil ends={one.ends} /></Text>
                   <Text size="xs" c="dimmed" className="wrap">SHA-256 {one.fingerprint}</Text>
                 </div>
                 <RemoveButton what={one.label || t("the certificate")} onRemoved={() => undefined} remove={() => props.remove(one.id)}
-                  consequence={t("Whoever has its key can no longer sign on with it, and what was signed on with it ends.")} />
+                  consequence={t("The certificate can no longer be used to sign in, and sessions that used it are closed.")} />
               </Group>
             </Paper>
           ))}
@@ -93,16 +93,16 @@ function CertificateEditor(props: { proof?: { code: boolean }; add: (wanted: New
   });
   const [missing, setMissing] = useState(false);
   return (
-    <Editor title={t("Add a certificate")} opened onClose={props.close} busy={add.isPending} error={add.error} save={t("Add it")}
+    <Editor title={t("Add a certificate")} opened onClose={props.close} busy={add.isPending} error={add.error} save={t("Register")}
       onSave={() => (file ? add.mutate(file) : setMissing(true))}>
-      <Text size="sm">{t("Whoever has the key of this certificate signs on as this user from then on. It may be self-signed; its dates count.")}</Text>
+      <Text size="sm">{t("Anyone who has the private key of this certificate can sign in as this user while the certificate is valid. It may be self-signed.")}</Text>
       <Text size="sm">
         {props.proof
-          ? t("It must name you by your login name or mail address. An administrator can register one that names nobody.")
-          : t("It must not name anybody else.")}
+          ? t("The certificate must contain your user name or email address. An administrator can register one that contains neither.")
+          : t("The certificate must not identify another user.")}
       </Text>
-      <CertificateFile label={t("Certificate")} file={file} set={setFile} error={missing && !file ? t("Choose the file with the certificate") : undefined} />
-      <TextInput label={t("What is it for?")} description={t("Such as the device: you find it by this name when you remove it")} value={label}
+      <CertificateFile label={t("Certificate")} file={file} set={setFile} error={missing && !file ? t("Choose a certificate file") : undefined} />
+      <TextInput label={t("Device or app")} description={t("A name that helps you find the certificate when you need to remove it")} value={label}
         onChange={(e) => setLabel(e.currentTarget.value)} error={fieldError(add.error, "label")} />
       {props.proof && <ProofFields proof={proof} set={setProof} withCode={props.proof.code} error={add.error} />}
     </Editor>

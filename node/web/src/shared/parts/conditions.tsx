@@ -15,26 +15,26 @@ const FIELDS = [
 const OF_ADMINISTRATORS = [
   { value: "sender", label: t("Envelope sender") },
   { value: "recipient", label: t("Recipient") },
-  { value: "client", label: t("Address of the server") },
+  { value: "client", label: t("Sending server’s IP address") },
   { value: "attachment", label: t("Attachment") },
-  { value: "group", label: t("Your people") },
+  { value: "group", label: t("Local recipients") },
 ];
 /** Fields that are compared in one way only. */
 const ONLY: Record<string, string> = { size: t("is more than"), client: t("is in"), attachment: t("is"), group: t("are in the group") };
 const HINTS: Record<string, string> = { client: "192.0.2.0/24, @partners", group: "sales@example.com" };
 const KINDS = [
-  { value: "program", label: t("a program or script") },
+  { value: "program", label: t("an executable or script") },
   { value: "macros", label: t("an Office file with macros") },
   { value: "encrypted", label: t("encrypted") },
-  { value: "unchecked", label: t("what cannot be looked into") },
-  { value: "page", label: t("a web page") },
+  { value: "unchecked", label: t("impossible to scan") },
+  { value: "page", label: t("an HTML file") },
 ];
 const HOW = [
   { value: "contains", label: t("contains") },
   { value: "lacks", label: t("does not contain") },
   { value: "is", label: t("is") },
-  { value: "matches", label: t("is like (* ?)") },
-  { value: "exists", label: t("is there") },
+  { value: "matches", label: t("matches (* ?)") },
+  { value: "exists", label: t("exists") },
   { value: "missing", label: t("is missing") },
 ];
 
@@ -55,24 +55,24 @@ export function Conditions(props: {
     <Stack gap="xs">
       {conditions.length > 1 && (
         <SegmentedControl value={any ? "any" : "all"} onChange={(value) => onChange(conditions, value === "any")} readOnly={props.readOnly}
-          data={[{ value: "all", label: t("All of these hold") }, { value: "any", label: t("One of these holds") }]} />
+          data={[{ value: "all", label: t("Match all conditions") }, { value: "any", label: t("Match any condition") }]} />
       )}
       {conditions.map((condition, at) => {
         const field = condition.field ?? "";
         const other = known.every((one) => one.value !== field.toLowerCase());
         return (
           <Group key={at} gap="xs" align="flex-end" wrap="wrap">
-            <Select aria-label={t("Field")} w={170} data={[...known, { value: "other", label: t("Another field") }]} value={other ? "other" : field.toLowerCase()} allowDeselect={false}
+            <Select aria-label={t("Field")} w={170} data={[...known, { value: "other", label: t("Other header") }]} value={other ? "other" : field.toLowerCase()} allowDeselect={false}
               readOnly={props.readOnly} onChange={(value) => change(at, { field: value === "other" ? "X-" : (value ?? ""), how: value === "size" ? "over" : "contains" })} />
-            {other && <TextInput aria-label={t("Name of the field")} w={130} value={field} readOnly={props.readOnly} onChange={(e) => change(at, { field: e.currentTarget.value })} />}
+            {other && <TextInput aria-label={t("Header name")} w={130} value={field} readOnly={props.readOnly} onChange={(e) => change(at, { field: e.currentTarget.value })} />}
             {ONLY[field] ? <span>{ONLY[field]}</span> : (
-              <Select aria-label={t("How")} w={160} data={HOW} value={condition.how ?? "contains"} allowDeselect={false} readOnly={props.readOnly}
+              <Select aria-label={t("Operator")} w={160} data={HOW} value={condition.how ?? "contains"} allowDeselect={false} readOnly={props.readOnly}
                 onChange={(value) => change(at, { how: (value ?? "contains") as Condition["how"] })} />
             )}
             {field === "attachment" ? (
-              <Select aria-label={t("Kind of file")} flex="1 1 10rem" data={KINDS} value={condition.text || null} allowDeselect={false} readOnly={props.readOnly} onChange={(value) => change(at, { text: value ?? "" })} />
+              <Select aria-label={t("File type")} flex="1 1 10rem" data={KINDS} value={condition.text || null} allowDeselect={false} readOnly={props.readOnly} onChange={(value) => change(at, { text: value ?? "" })} />
             ) : condition.how !== "exists" && condition.how !== "missing" && (
-              <TextInput aria-label={t("Compared with")} placeholder={HINTS[field]} flex="1 1 10rem" value={condition.text ?? ""} readOnly={props.readOnly} onChange={(e) => change(at, { text: e.currentTarget.value })} />
+              <TextInput aria-label={t("Value")} placeholder={HINTS[field]} flex="1 1 10rem" value={condition.text ?? ""} readOnly={props.readOnly} onChange={(e) => change(at, { text: e.currentTarget.value })} />
             )}
             {!props.readOnly && <CloseButton aria-label={t("Remove this condition")} onClick={() => onChange(conditions.filter((_, index) => index !== at), any)} />}
           </Group>

@@ -26,7 +26,7 @@ export function Failures({ failures }: { failures: Schemas["FailureView"][] }) {
                 <Badge variant="light" color="gray" tt="none">{t("at {node}", { node: failure.node })}</Badge>
               </Group>
               {failure.findings.length > 0 && (
-                <div><Text fw={600} size="sm">{t("What was found")}</Text>
+                <div><Text fw={600} size="sm">{t("Details")}</Text>
                   <List size="sm">{failure.findings.map((text) => <List.Item key={text} className="wrap">{text}</List.Item>)}</List></div>
               )}
               {failure.remedies.length > 0 && (
@@ -35,7 +35,7 @@ export function Failures({ failures }: { failures: Schemas["FailureView"][] }) {
               )}
               {failure.codes.length > 0 && (
                 <Text size="sm">
-                  {t("In the guide:")} {failure.codes.map((code, at) => (
+                  {t("In the manual:")} {failure.codes.map((code, at) => (
                     <span key={code}>{at > 0 && ", "}<Anchor href={`/admin/causes#${code}`} inherit ff="monospace">{code}</Anchor></span>
                   ))}
                 </Text>

@@ -47,11 +47,11 @@ export function Listing<T>(props: {
       first.cell(row)
     );
   const box = (row: T) => choice && (
-    <Checkbox aria-label={t("Choose {name}", { name: choice.name(row) })} checked={choice.isChosen(row)} onChange={(e) => choice.choose([row], e.currentTarget.checked)} />
+    <Checkbox aria-label={t("Select {name}", { name: choice.name(row) })} checked={choice.isChosen(row)} onChange={(e) => choice.choose([row], e.currentTarget.checked)} />
   );
   const chosen = choice ? props.rows.filter(choice.isChosen).length : 0;
   const all = choice && (
-    <Checkbox aria-label={t("Choose all on this page")} checked={chosen > 0 && chosen === props.rows.length} indeterminate={chosen > 0 && chosen < props.rows.length}
+    <Checkbox aria-label={t("Select all on this page")} checked={chosen > 0 && chosen === props.rows.length} indeterminate={chosen > 0 && chosen < props.rows.length}
       onChange={(e) => choice.choose(props.rows, e.currentTarget.checked)} />
   );
   if (phone) {

@@ -8,7 +8,7 @@ export function MoveOut({ of, title, text }: { of: string; title: string; text: 
   return (
     <Stack gap="xs">
       <Title order={2} size="h4">{title}</Title>
-      <Text size="sm">{text} {t("Mail programs read mbox; mail servers read Maildir.")}</Text>
+      <Text size="sm">{text} {t("Choose mbox for a mail client, or Maildir for a mail server.")}</Text>
       <Group>
         <Button component="a" href={link("mbox")} variant="default">{t("Export as mbox")}</Button>
         <Button component="a" href={link("maildir")} variant="default">{t("Export as Maildir")}</Button>

@@ -35,11 +35,11 @@ export function NewPasswordFields(props: {
           autoFocus={props.autoFocus} />
         {!props.inDirectory && <PasswordStrength password={next} name={props.name} />}
         {rules.length > 0 && next === "" && (
-          <Text size="xs" c="dimmed" mt={6} component="div">{t("It needs")}<List size="xs">{rules.map((rule) => <List.Item key={rule}>{said(rule)}</List.Item>)}</List></Text>
+          <Text size="xs" c="dimmed" mt={6} component="div">{t("Requirements:")}<List size="xs">{rules.map((rule) => <List.Item key={rule}>{said(rule)}</List.Item>)}</List></Text>
         )}
       </div>
-      <PasswordInput label={t("New password again")} value={again} onChange={(e) => set({ ...password, again: e.currentTarget.value })} autoComplete="new-password"
-        error={again !== "" && again !== next ? t("Not the same as above") : undefined} />
+      <PasswordInput label={t("Confirm new password")} value={again} onChange={(e) => set({ ...password, again: e.currentTarget.value })} autoComplete="new-password"
+        error={again !== "" && again !== next ? t("The passwords do not match") : undefined} />
     </>
   );
 }

@@ -8,7 +8,7 @@ export function ShownOnce(props: { label: string; value: string; about: string; 
   const { label, value, about, file } = props;
   return (
     <Stack gap="xs">
-      <Alert color="yellow" variant="light" title={t("Shown only now")}>{about}</Alert>
+      <Alert color="yellow" variant="light" title={t("Shown only once")}>{about}</Alert>
       <Text fw={600} size="sm">{label}</Text>
       <Code block className="pre" aria-label={label} fz="md">{value}</Code>
       <Group>

@@ -22,7 +22,7 @@ export function PasswordStrength({ password, name }: { password: string; name: s
   const [color, word] = problem ? ["red", problem] : score < 70 ? ["yellow", t("Acceptable; longer is better")] : ["green", t("Good")];
   return (
     <>
-      <Progress value={score} color={color} size="xs" mt={6} aria-label={t("Strength of the password")} />
+      <Progress value={score} color={color} size="xs" mt={6} aria-label={t("Password strength")} />
       <Text size="xs" c="dimmed" mt={2} role="status">{word}</Text>
     </>
   );

@@ -23,11 +23,11 @@ export function ProofFields(props: { proof: Proof; set: (proof: Proof) => void; 
   const onlyCode = wantsCode(error);
   return (
     <>
-      <PasswordInput label={t("Your password")} description={t("An open browser is not enough for this")} required withAsterisk={false} value={proof.password}
+      <PasswordInput label={t("Your password")} description={t("Confirm your identity to continue")} required withAsterisk={false} value={proof.password}
         onChange={(e) => set({ ...proof, password: e.currentTarget.value })} autoComplete="current-password"
         error={onlyCode ? undefined : fieldError(error, "password")} />
       {(props.withCode || onlyCode) && (
-        <TextInput label={t("Code of your authenticator, or a recovery code")} required withAsterisk={false} value={proof.code}
+        <TextInput label={t("Verification code or recovery code")} required withAsterisk={false} value={proof.code}
           onChange={(e) => set({ ...proof, code: e.currentTarget.value })} autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} />
       )}
     </>

@@ -38,8 +38,8 @@ function SendersForm(props: { of: string; save: (lists: Lists) => Promise<Lists>
   return (
     <Stack>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
-        <Textarea {...field} label={t("Always wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line. It must be proven that mail comes from there.")} value={allow} onChange={(e) => { save.reset(); setAllow(e.currentTarget.value); }} />
-        <Textarea {...field} label={t("Never wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line")} value={block} onChange={(e) => { save.reset(); setBlock(e.currentTarget.value); }} />
+        <Textarea {...field} label={t("Safe senders (allow list)")} description={t("Enter one address, domain or IP network per line. An address or domain counts only if the message passes SPF or DKIM.")} value={allow} onChange={(e) => { save.reset(); setAllow(e.currentTarget.value); }} />
+        <Textarea {...field} label={t("Blocked senders (block list)")} description={t("Enter one address, domain or IP network per line.")} value={block} onChange={(e) => { save.reset(); setBlock(e.currentTarget.value); }} />
       </SimpleGrid>
       {!inDialog && <ProblemAlert error={save.error} />}
       {!props.readOnly && !inDialog && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>{t("Save")}</Button>{save.isSuccess && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}

@@ -11,7 +11,7 @@ export interface ServiceName {
 export const PROGRAMS: ServiceName[] = [
   { value: "imap", label: t("Mail (IMAP)") },
   { value: "pop3", label: t("Mail (POP3)") },
-  { value: "smtp", label: t("Sending|service") },
+  { value: "smtp", label: t("Sending (SMTP)") },
   { value: "ldap", label: t("Address book") },
   { value: "dav", label: t("Calendars and contacts") },
   { value: "jmap", label: t("Webmail and JMAP") },
@@ -21,11 +21,11 @@ export const PROGRAMS: ServiceName[] = [
 export const FOR_OTHERS: ServiceName[] = PROGRAMS.filter((one) => !["dav", "jmap"].includes(one.value));
 
 /** What an access rule can be about. */
-export const SERVICES: ServiceName[] = [...PROGRAMS, { value: "http", label: t("These pages") }];
+export const SERVICES: ServiceName[] = [...PROGRAMS, { value: "http", label: t("Web and API (HTTP)") }];
 
 /** Services in words. The API says "all" by an empty list. */
 export function servicesLabel(services: string[]): string {
-  if (services.length === 0) return t("Everything");
+  if (services.length === 0) return t("All services");
   return services.map((word) => SERVICES.find((one) => one.value === word)?.label ?? word).join(", ");
 }
 

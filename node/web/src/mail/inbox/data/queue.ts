@@ -86,7 +86,7 @@ async function send(change: Change) {
   try {
     const update = Object.fromEntries(ids.map((id) => [id, patch]));
     const [answer, moved] = patch ? [await call<SetAnswer>("Email/set", { accountId, update }), []] : await destroyUnmoved(change);
-    if (moved.length > 0) notify({ text: plural(moved.length, "{n} message was moved meanwhile, and is not deleted", "{n} messages were moved meanwhile, and are not deleted") });
+    if (moved.length > 0) notify({ text: plural(moved.length, "{n} message had been moved and was not deleted", "{n} messages had been moved and were not deleted") });
     // what is gone needs no change, and an answer that was lost leads here too
     const errors = Object.entries({ ...answer.notUpdated, ...answer.notDestroyed }).filter(([, error]) => error.type !== "notFound");
     if (errors.length > 0) complain(problemOf(errors[0][1]));

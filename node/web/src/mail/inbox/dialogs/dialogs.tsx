@@ -32,7 +32,7 @@ function Source({ account, email, isWhole }: { account: Account; email: Email; i
     <Dialog title={isWhole ? t("Source") : t("Headers")} size="xl">
       <ProblemAlert error={error} />
       <Code block dir="ltr" style={{ whiteSpace: "pre-wrap" }}>{text.slice(0, MOST)}</Code>
-      {text.length > MOST && <Text mt="xs" size="sm">{t("This is the beginning. Save the message as a file to see all of it.")}</Text>}
+      {text.length > MOST && <Text mt="xs" size="sm">{t("Only the beginning is shown. Save the message as a file to see all of it.")}</Text>}
     </Dialog>
   );
 }
@@ -49,14 +49,14 @@ export default function Dialogs({ question }: { question: Question }) {
     case "headers": case "source": return <Source {...question} isWhole={question.kind === "source"} />;
     case "destroy":
       return (
-        <Form title={t("Really delete?")} action={t("Delete")} isGrave run={question.run}>
-          <Text>{plural(question.count, "{n} message is deleted.", "{n} messages are deleted.")} <Recoverable /></Text>
+        <Form title={t("Delete permanently?")} action={t("Delete")} isGrave run={question.run}>
+          <Text>{plural(question.count, "{n} message will be deleted.", "{n} messages will be deleted.")} <Recoverable /></Text>
         </Form>
       );
     case "link":
       return (
-        <Form title={t("This link leads elsewhere")} action={t("Open it anyway")} isGrave run={() => void open(question.href, "_blank", "noopener,noreferrer")}>
-          <Text>{t("It reads “{text}”, but it leads to:", { text: plain(question.text) })}</Text>
+        <Form title={t("Suspicious link")} action={t("Open anyway")} isGrave run={() => void open(question.href, "_blank", "noopener,noreferrer")}>
+          <Text>{t("The link text is “{text}”, but the link goes to:", { text: plain(question.text) })}</Text>
           <Text fw={700} dir="ltr">{question.host}</Text>
         </Form>
       );

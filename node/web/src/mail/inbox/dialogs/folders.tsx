@@ -42,15 +42,15 @@ export function MoveFolder({ account, folder }: Props) {
   return (
     <Form title={t("Move “{name}”", { name: folder.name })} action={t("Move")} run={() => store(account, { update: { [folder.id]: { parentId: parent || null } } })}>
       <NativeSelect label={t("Into")} data-autofocus value={parent} onChange={(event) => setParent(event.currentTarget.value)}
-        data={[{ value: "", label: t("(no other folder)") }, ...others.map(({ folder, path }) => ({ value: folder.id, label: path }))]} />
+        data={[{ value: "", label: t("(top level)") }, ...others.map(({ folder, path }) => ({ value: folder.id, label: path }))]} />
     </Form>
   );
 }
 
 export function Remove({ account, folder }: Props) {
-  const title = t("Remove “{name}”?", { name: folder.name });
+  const title = t("Delete “{name}”?", { name: folder.name });
   if (account.folders?.some(({ parentId }) => parentId === folder.id)) {
-    return <Dialog title={title}><Text>{t("There are folders in it. Move or remove them first.")}</Text></Dialog>;
+    return <Dialog title={title}><Text>{t("This folder has subfolders. Move or delete them first.")}</Text></Dialog>;
   }
   const run = async () => {
     // mail that has come since it was shown as empty is not deleted unseen
@@ -58,8 +58,8 @@ export function Remove({ account, folder }: Props) {
     if (place.get().folder === folder.id) go({ folder: "inbox" }, true);
   };
   return (
-    <Form title={title} action={t("Remove")} isGrave run={run}>
-      <Text>{folder.totalEmails > 0 ? plural(folder.totalEmails, "{n} message is deleted.", "{n} messages are deleted.") : t("There is no mail here.")} {folder.totalEmails > 0 && <Recoverable />}</Text>
+    <Form title={title} action={t("Delete")} isGrave run={run}>
+      <Text>{folder.totalEmails > 0 ? plural(folder.totalEmails, "{n} message will be deleted.", "{n} messages will be deleted.") : t("This folder is empty.")} {folder.totalEmails > 0 && <Recoverable />}</Text>
     </Form>
   );
 }
@@ -71,7 +71,7 @@ export function Empty({ account, folder }: Props) {
   };
   return (
     <Form title={t("Empty “{name}”?", { name: folderName(folder) })} action={t("Empty")} isGrave run={run}>
-      <Text>{plural(folder.totalEmails, "{n} message is deleted.", "{n} messages are deleted.")} <Recoverable /></Text>
+      <Text>{plural(folder.totalEmails, "{n} message will be deleted.", "{n} messages will be deleted.")} <Recoverable /></Text>
     </Form>
   );
 }
@@ -118,7 +118,7 @@ export function Pick({ first, choose }: { first: Account; choose: (folder: Folde
         <Combobox.Options mt="xs" aria-label={t("Folders")}>
           {offered.map(({ path }, at) => <Combobox.Option key={at} value={String(at)} fz="sm" px="sm" py={8}><bdi>{path}</bdi></Combobox.Option>)}
         </Combobox.Options>
-        {offered.length === 0 && <Text size="sm" c="dimmed">{t("Nothing was found.")}</Text>}
+        {offered.length === 0 && <Text size="sm" c="dimmed">{t("No results.")}</Text>}
       </Combobox>
     </Dialog>
   );

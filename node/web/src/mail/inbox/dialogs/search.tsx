@@ -32,7 +32,7 @@ export function SearchForm({ account, words, search }: { account: Account; words
     search([values.words.trim(), textOf(fields), ...TICKS.filter((name) => values[name])].filter(Boolean).join(" "));
   };
   return (
-    <Form title={t("Search by fields")} action={t("Search")} size="lg" run={run}>
+    <Form title={t("Advanced search")} action={t("Search")} size="lg" run={run}>
       <TextInput label={t("Words")} dir="auto" data-autofocus {...input("words")} />
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
         <TextInput label={t("From|sender")} dir="auto" {...input("from")} />

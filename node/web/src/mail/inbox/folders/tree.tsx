@@ -21,12 +21,12 @@ function FolderItems({ account, folder }: { account: Account; folder: Folder }) 
   return (
     <>
       <Menu.Item disabled={!may.maySetSeen || folder.unreadEmails === 0} onClick={readAll}>{t("Mark all as read")}</Menu.Item>
-      {may.mayCreateChild && <Menu.Item onClick={() => ask({ kind: "new folder", account, parent: folder })}>{t("New folder in it…")}</Menu.Item>}
+      {may.mayCreateChild && <Menu.Item onClick={() => ask({ kind: "new folder", account, parent: folder })}>{t("New subfolder…")}</Menu.Item>}
       {may.mayRename && !role && item("rename", t("Rename…"))}
       {may.mayRename && !role && item("move folder", t("Move to…"))}
       {may.mayShare && item("share", t("Share…"))}
       {may.mayRemoveItems && (role === "trash" || role === "junk") && item("empty", t("Empty…"))}
-      {may.mayDelete && !role && item("remove", t("Remove…"))}
+      {may.mayDelete && !role && item("remove", t("Delete folder…"))}
     </>
   );
 }
@@ -73,7 +73,7 @@ const Leaf = memo(function Leaf({ account, folder, depth, isShown, isFolded, fol
         <Tool icon={isFolded ? "down" : "up"} label={t("Folders in {name}", { name })} aria-expanded={!isFolded} onClick={() => fold(`${account.id} ${folder.id}`)} />
       )}
       <Menu position="bottom-start" shadow="md" withInitialFocusPlaceholder={false}>
-        <Menu.Target><Tool icon="more" className="mail-folder-more" label={t("Menu of {name}", { name })} tabIndex={isShown ? 0 : -1} /></Menu.Target>
+        <Menu.Target><Tool icon="more" className="mail-folder-more" label={t("More actions for {name}", { name })} tabIndex={isShown ? 0 : -1} /></Menu.Target>
         <Menu.Dropdown><FolderItems account={account} folder={folder} /></Menu.Dropdown>
       </Menu>
     </li>

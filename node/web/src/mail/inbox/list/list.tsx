@@ -21,14 +21,14 @@ function Nothing({ listing }: { listing: Listing }) {
     const isMissing = listing.source.folder && listing.account.folders && !listing.account.folder(listing.source.folder);
     return (
       <div className="shell-empty" role="alert">
-        <p>{isMissing ? t("This folder is not there.") : (listing.error as Error).message}</p>
+        <p>{isMissing ? t("This folder does not exist.") : (listing.error as Error).message}</p>
         <button type="button" className="shell-button" onClick={() => void listing.look()}>{t("Try again")}</button>
       </div>
     );
   }
   if (!listing.window) return <div className="shell-empty" role="status" aria-label={t("Loading")} />;
   const isFolder = !!listing.source.folder;
-  return <div className="shell-empty" role="status"><Icon name={isFolder ? "inbox" : "search"} size={56} /><p>{isFolder ? t("There is no mail here.") : t("Nothing was found.")}</p></div>;
+  return <div className="shell-empty" role="status"><Icon name={isFolder ? "inbox" : "search"} size={56} /><p>{isFolder ? t("This folder is empty.") : t("No results.")}</p></div>;
 }
 
 interface Props { listing: Listing; label: string; choice: Choice; commands: Commands; openKey: string | undefined }

@@ -82,7 +82,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
         {emails.length > 1 && (
           <>
             <span>{plural(emails.length, "{n} message", "{n} messages")}</span>
-            {!emails.every(isUnfolded) && <button type="button" onClick={unfoldAll}>{t("Unfold all")}</button>}
+            {!emails.every(isUnfolded) && <button type="button" onClick={unfoldAll}>{t("Expand all")}</button>}
             <button type="button" onClick={() => print(viewAddress(account.id, email.id, { print: true, thread: true }))}>{t("Print all")}</button>
           </>
         )}

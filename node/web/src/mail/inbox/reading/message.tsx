@@ -90,7 +90,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
           <People label={t("Cc")} people={email.cc} />
           <People label={t("Bcc")} people={details?.bcc} />
           <People label={t("Sent by")} people={others(details?.sender)} />
-          <People label={t("Replies go to")} people={others(details?.replyTo)} />
+          <People label={t("Reply-To")} people={others(details?.replyTo)} />
         </div>
         <time dateTime={email.receivedAt}>{longTime(email.receivedAt)}</time>
         <div className="mail-message-tools">
@@ -104,17 +104,17 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
             </>
           )}
           <Menu position="bottom-end" shadow="md" withInitialFocusPlaceholder={false}>
-            <Menu.Target><Tool icon="more" label={t("More for this message")} /></Menu.Target>
+            <Menu.Target><Tool icon="more" label={t("More actions for this message")} /></Menu.Target>
             <Menu.Dropdown>
-              {fold && <Menu.Item onClick={fold}>{t("Fold")}</Menu.Item>}
+              {fold && <Menu.Item onClick={fold}>{t("Collapse")}</Menu.Item>}
               {folder?.myRights.maySetSeen && <Menu.Item onClick={() => void markRead(alone, false)}>{t("Mark as unread")}</Menu.Item>}
               {folder?.myRights.mayRemoveItems && (
                 <Menu.Item onClick={() => void (hasTrash ? file(alone, "trash") : ask({ kind: "destroy", count: 1, run: () => void destroy(alone) }))}>{t("Delete this message")}</Menu.Item>
               )}
               {isDark && (
-                <Menu.Item onClick={() => setWishes({ ...wishes, dark: seen?.sheet === "dark" ? 0 : 2 })}>{seen?.sheet === "dark" ? t("Show on white") : t("Show dark")}</Menu.Item>
+                <Menu.Item onClick={() => setWishes({ ...wishes, dark: seen?.sheet === "dark" ? 0 : 2 })}>{seen?.sheet === "dark" ? t("Show with light background") : t("Show with dark background")}</Menu.Item>
               )}
-              {isTrusted && <Menu.Item onClick={() => void prefer({ picturesFrom: picturesFrom.filter((one) => one !== sender) })}>{t("Block pictures of this sender")}</Menu.Item>}
+              {isTrusted && <Menu.Item onClick={() => void prefer({ picturesFrom: picturesFrom.filter((one) => one !== sender) })}>{t("Block images from this sender")}</Menu.Item>}
               <Menu.Divider />
               <Menu.Item onClick={() => print(viewAddress(account.id, email.id, { print: true, whole: true, remote }))}>{t("Print")}</Menu.Item>
               <Menu.Item component="a" href={downloadAddress(account.id, email.blobId, saved, "message/rfc822")} download={saved}>{t("Save as file")}</Menu.Item>

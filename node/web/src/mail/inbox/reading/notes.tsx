@@ -16,12 +16,12 @@ export function Warnings({ trust, address }: { trust: Details["trust"]; address:
     return <Note icon="warning" isWarning><p>{t("This message probably does not come from {address}. Do not open its links or attachments.", values)}</p></Note>;
   }
   return trust.isNamedLikeColleague && (
-    <Note icon="warning" isWarning><p>{t("The sender has the name of a colleague, but writes from outside, as {address}.", values)}</p></Note>
+    <Note icon="warning" isWarning><p>{t("The sender uses the name of a colleague, but the message comes from the external address {address}.", values)}</p></Note>
   );
 }
 
 export function WhyJunk({ rating }: { rating: Details["rating"] }) {
-  if (!rating?.isJunk) return <Note icon="junk"><p>{t("The filter did not put this message into Junk. A person or a rule has moved it here.")}</p></Note>;
+  if (!rating?.isJunk) return <Note icon="junk"><p>{t("The spam filter did not move this message to Junk. A user or a rule moved it here.")}</p></Note>;
   const reasons = rating.reasons.filter(({ points }) => points > 0);
   return (
     <Note icon="junk">
@@ -36,11 +36,11 @@ export function WhyJunk({ rating }: { rating: Details["rating"] }) {
 /** `always` is offered only for a sender who is proven: anybody can write another's address. */
 export function Pictures({ state, show, always }: { state: Details["remotePictures"]; show: () => void; always?: () => void }) {
   if (state === "none") return null;
-  if (state === "forbidden") return <Note icon="picture"><p>{t("Pictures at other servers are turned off for your company.")}</p></Note>;
+  if (state === "forbidden") return <Note icon="picture"><p>{t("Your administrator has disabled remote images.")}</p></Note>;
   return (
     <Note icon="picture">
-      <p>{t("Pictures at other servers are not shown.")}</p>
-      <button type="button" onClick={show}>{t("Show pictures")}</button>
+      <p>{t("Remote images are blocked.")}</p>
+      <button type="button" onClick={show}>{t("Show images")}</button>
       {always && <button type="button" onClick={always}>{t("Always from this sender")}</button>}
     </Note>
   );

@@ -62,7 +62,7 @@ export function Reading({ listing, here, opened, choice, commands }: Props) {
         </div>
       )}
       <div className="mail-stack">
-        {!here.emailId && <div className="shell-empty"><Icon name="read" size={64} /><p>{t("No message is open.")}</p></div>}
+        {!here.emailId && <div className="shell-empty"><Icon name="read" size={64} /><p>{t("Select a message.")}</p></div>}
         {error && <div className="shell-empty" role="alert"><p>{error.message}</p></div>}
         {order.current.map((key) => {
           const email = wanted.get(key)!;

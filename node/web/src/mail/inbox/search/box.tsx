@@ -67,8 +67,8 @@ export function SearchBox({ account, here }: { account: Account; here: Place }) 
           if (event.key === "Escape") finish("");
           else if (event.key === "ArrowDown") focusContent();
         }} />
-      {text !== "" && <Tool icon="close" label={t("End the search")} onClick={() => finish("")} />}
-      <Tool icon="filter" label={t("Search by fields")} onClick={() => ask({ kind: "search", account, words: text, search: finish })} />
+      {text !== "" && <Tool icon="close" label={t("Clear search")} onClick={() => finish("")} />}
+      <Tool icon="filter" label={t("Advanced search")} onClick={() => ask({ kind: "search", account, words: text, search: finish })} />
     </form>,
     room,
   );
@@ -80,7 +80,7 @@ function meaningOf({ field, value, not }: Term): string {
     [`in ${ANYWHERE}`]: t("With Trash and Junk"),
   };
   const fields: Record<string, string | undefined> = {
-    from: t("From|sender"), to: t("To|recipient"), cc: t("Cc"), subject: t("Subject"), body: t("Text"), file: t("Name of an attachment"), in: t("Folder"),
+    from: t("From|sender"), to: t("To|recipient"), cc: t("Cc"), subject: t("Subject"), body: t("Text"), file: t("Attachment name"), in: t("Folder"),
     before: t("Before"), after: t("Since"), larger: t("Larger than"), smaller: t("Smaller than"),
   };
   const text = states[`${field} ${value.toLowerCase()}`] ?? (field ? `${fields[field] ?? field}: ${value}` : value);

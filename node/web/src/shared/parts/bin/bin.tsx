@@ -10,8 +10,8 @@ export function Bin({ home }: { home: Home }) {
   return (
     <Tabs defaultValue="items" variant="outline" keepMounted={false}>
       <Tabs.List>
-        <Tabs.Tab value="items">{t("What was deleted")}</Tabs.Tab>
-        <Tabs.Tab value="trail">{t("Who moved or deleted")}</Tabs.Tab>
+        <Tabs.Tab value="items">{t("Deleted items")}</Tabs.Tab>
+        <Tabs.Tab value="trail">{t("Mailbox audit log")}</Tabs.Tab>
       </Tabs.List>
       <Tabs.Panel value="items" pt="md"><Items home={home} /></Tabs.Panel>
       <Tabs.Panel value="trail" pt="md"><Trail home={home} /></Tabs.Panel>

@@ -32,7 +32,7 @@ export function folderTitle(name: string): string {
   return [usual.get(first) ?? first, ...below].join("/");
 }
 
-export const who = (name: string) => (name === "clean-out" ? t("clean-out by age") : name);
+export const who = (name: string) => (name === "clean-out" ? t("retention policy") : name);
 
 export const moment = (at: number) => new Date(at).toLocaleString(locale, { dateStyle: "medium", timeStyle: "short" });
 

@@ -78,13 +78,13 @@ export function Items({ home }: { home: Home }) {
         <TextInput type="search" label={t("Search")} flex="1 1 12rem" value={search} onChange={(e) => setSearch(e.currentTarget.value)} {...staysOnEnter} />
         <NativeSelect label={t("Deleted from")} flex="1 1 12rem" value={folder} onChange={(e) => setFolder(e.currentTarget.value)}
           data={[{ value: "", label: t("All folders") }, ...[...options].map(([value, label]) => ({ value, label }))]} />
-        <TextInput label={t("Recover into")} placeholder={t("where it was")} flex="1 1 10rem" value={to} onChange={(e) => setTo(e.currentTarget.value)} {...staysOnEnter} />
+        <TextInput label={t("Recover into")} placeholder={t("original folder")} flex="1 1 10rem" value={to} onChange={(e) => setTo(e.currentTarget.value)} {...staysOnEnter} />
       </Group>
       <Group>
-        <Button disabled={chosen.length === 0} loading={recover.isPending} onClick={() => recover.mutate(portions(chosen))}>{t("Recover the selected")}</Button>
+        <Button disabled={chosen.length === 0} loading={recover.isPending} onClick={() => recover.mutate(portions(chosen))}>{t("Recover selected")}</Button>
         {folder && !words && <Button variant="default" disabled={recover.isPending} onClick={() => recover.mutate([{ folder }])}>{t("Recover the whole folder")}</Button>}
         {home !== OWN && chosen.length > 0 && (
-          <RemoveButton label={t("Erase")} what={plural(chosen.length, "{n} item", "{n} items")} consequence={t("This cannot be undone.")}
+          <RemoveButton label={t("Purge")} what={plural(chosen.length, "{n} item", "{n} items")} consequence={t("This cannot be undone.")}
             remove={() => take(`${home}/bin/erase`, portions(chosen))} onRemoved={recover.reset} />
         )}
       </Group>
@@ -93,11 +93,11 @@ export function Items({ home }: { home: Home }) {
       <Loaded query={query}>
         {() => (
           <>
-            {rows.length === 0 && !more && <Empty title={words ? t("Nothing like that was deleted") : t("There is nothing to recover")} />}
+            {rows.length === 0 && !more && <Empty title={words ? t("No deleted items match") : t("There is nothing to recover")} />}
             {rows.length > 0 && (
-              <Listing<Item> label={t("What was deleted")} rows={rows} rowKey={({ id }) => id} choice={{ name: nameOf, isChosen: ({ id }) => ticked.has(id), choose }}
+              <Listing<Item> label={t("Deleted items")} rows={rows} rowKey={({ id }) => id} choice={{ name: nameOf, isChosen: ({ id }) => ticked.has(id), choose }}
                 columns={[
-                  { title: t("What"), cell: (item) => <Lines main={nameOf(item)} note={item.sender || kindOf(item.folder)} /> },
+                  { title: t("Type"), cell: (item) => <Lines main={nameOf(item)} note={item.sender || kindOf(item.folder)} /> },
                   { title: t("Folder"), cell: (item) => <Lines main={placeOf(item.folder)} /> },
                   { title: t("Deleted"), cell: (item) => <Lines main={moment(item.deleted)} note={who(item.deleted_by)} /> },
                 ]} />
@@ -113,9 +113,9 @@ export function Items({ home }: { home: Home }) {
 function Outcome({ items, inTheWay, folders }: Awaited<ReturnType<typeof take>>) {
   return (
     <Alert color={items > 0 && inTheWay === 0 ? "green" : "yellow"} role="status">
-      {items > 0 ? plural(items, "{n} item is back in {folders}.", "{n} items are back in {folders}.", { folders: [...folders].join(", ") }) : t("Nothing was recovered.")}{" "}
+      {items > 0 ? plural(items, "{n} item was recovered to {folders}.", "{n} items were recovered to {folders}.", { folders: [...folders].join(", ") }) : t("Nothing was recovered.")}{" "}
       {inTheWay > 0 && plural(inTheWay, "{n} item stays here, as its folder has another version of it. Recover it into another one.",
-        "{n} items stay here, as their folders have other versions of them. Recover them into another one.")}
+        "{n} items were not recovered because their folders contain other versions. Recover them into another folder.")}
     </Alert>
   );
 }

@@ -19,7 +19,7 @@ function deed(line: Line): string {
     case "replaced": return t("Draft replaced or sent");
     case "recovered": return t("Recovered into {to}", places);
     case "folder_deleted": return t("Folder deleted");
-    case "erased": return t("Erased for good");
+    case "erased": return t("Permanently deleted");
   }
 }
 
@@ -35,18 +35,18 @@ export function Trail({ home }: { home: Home }) {
   const { query, rows, more } = usePages<Schemas["TrailList"]>(`${home}/trail`, { search: words });
   return (
     <Stack>
-      <Text size="sm">{t("Who has moved or deleted mail in the last 30 days, and with which program.")}</Text>
+      <Text size="sm">{t("This log shows who moved or deleted mail in the last 30 days, and with which client.")}</Text>
       <TextInput type="search" label={t("Search")} maw={420} value={search} onChange={(e) => setSearch(e.currentTarget.value)} {...staysOnEnter} />
       <Loaded query={query}>
         {() => (
           <>
-            {rows.length === 0 && !more && <Empty title={t("Nothing was found")} />}
+            {rows.length === 0 && !more && <Empty title={t("No results")} />}
             {rows.length > 0 && (
-              <Listing label={t("Who moved or deleted")} rows={rows.map((line, key) => ({ ...line, key }))} rowKey={({ key }) => key}
+              <Listing label={t("Mailbox audit log")} rows={rows.map((line, key) => ({ ...line, key }))} rowKey={({ key }) => key}
                 columns={[
-                  { title: t("What"), cell: (line) => <What line={line} /> },
-                  { title: t("What was done"), cell: (line) => <Lines main={deed(line)} note={moment(line.at)} /> },
-                  { title: t("By whom"), cell: (line) => <Lines main={who(line.who)} note={[line.protocol, line.program, line.address].filter(Boolean).join(", ")} /> },
+                  { title: t("Type"), cell: (line) => <What line={line} /> },
+                  { title: t("Operation"), cell: (line) => <Lines main={deed(line)} note={moment(line.at)} /> },
+                  { title: t("User"), cell: (line) => <Lines main={who(line.who)} note={[line.protocol, line.program, line.address].filter(Boolean).join(", ")} /> },
                 ]} />
             )}
             {more}

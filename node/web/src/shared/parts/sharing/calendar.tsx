@@ -19,7 +19,7 @@ export function CalendarEditor({ home, calendar, close }: { home: Home; calendar
   const events = calendar.kind === "calendar";
   return (
     <Editor title={calendar.name} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={<RemoveButton what={calendar.name} consequence={t("All that is in it goes with it, for everybody who sees it.")} onRemoved={close}
+      extra={<RemoveButton what={calendar.name} consequence={t("All of its contents are deleted, also for the users it is shared with.")} onRemoved={close}
         remove={() => request("delete", path)} />}>
       <TextInput label={t("Name")} required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} />
       {home === "/session" && <Address address={calendar.address} />}
@@ -31,7 +31,7 @@ export function CalendarEditor({ home, calendar, close }: { home: Home; calendar
 }
 
 /** Where programs find it. */
-export function Address({ address, title = t("Address for programs") }: { address: string; title?: string }) {
+export function Address({ address, title = t("URL for clients") }: { address: string; title?: string }) {
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{title}</Text>
@@ -52,12 +52,12 @@ function Publication({ path, known }: { path: string; known?: Schemas["Publicati
   const address = known && (known.address ?? publish.data?.address);
   return (
     <Stack gap="xs">
-      {address ? <Address title={t("Published at")} address={address} /> : <Text fw={600} size="sm">{t("For people outside")}</Text>}
-      <Text size="sm">{t("Whoever has the address of a published calendar reads it without signing on.")}</Text>
+      {address ? <Address title={t("Published at")} address={address} /> : <Text fw={600} size="sm">{t("Public link")}</Text>}
+      <Text size="sm">{t("Anyone who has the link can read a published calendar without signing in.")}</Text>
       <Group>
-        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate(known?.busy_only ?? true)}>{known ? t("Show the address") : t("Publish")}</Button>}
-        {known && <Checkbox label={t("Only busy times")} checked={known.busy_only} onChange={(e) => publish.mutate(e.currentTarget.checked)} />}
-        {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t("Take the address back")}</Button>}
+        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate(known?.busy_only ?? true)}>{known ? t("Show link") : t("Publish")}</Button>}
+        {known && <Checkbox label={t("Free/busy only")} checked={known.busy_only} onChange={(e) => publish.mutate(e.currentTarget.checked)} />}
+        {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t("Stop publishing")}</Button>}
       </Group>
       <ProblemAlert error={publish.error ?? withdraw.error} />
     </Stack>
@@ -72,8 +72,8 @@ function Files({ path, calendar }: { path: string; calendar: Calendar }) {
   const take = useChange((file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import`, file));
   return (
     <Stack gap="xs">
-      <Text fw={600} size="sm">{t("As a file")}</Text>
-      <Text size="sm">{t("What a file ({ending}) has is added. Nobody is invited, and what is here already is replaced only by a newer version.", { ending })}</Text>
+      <Text fw={600} size="sm">{t("Import and export")}</Text>
+      <Text size="sm">{t("Importing adds the items in a file ({ending}). No invitations are sent, and existing items are replaced only by newer versions.", { ending })}</Text>
       <Group>
         <FileButton resetRef={again} onChange={(file) => { if (file) take.mutate(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": t("File to import") }}>
           {(button) => <Button {...button} variant="default" loading={take.isPending}>{t("Import a file")}</Button>}
@@ -91,9 +91,9 @@ function Taken({ found }: { found: Schemas["CalendarImport"] }) {
   const whole = found.refused === 0 && found.left === 0;
   return (
     <Alert color={whole ? "green" : "yellow"} variant="light" role="status"
-      title={t("{added} new, {changed} changed, {same} stayed as they were, {refused} not taken", { added: found.new, changed: found.changed, same: found.same, refused: found.refused })}>
-      {found.left > 0 && <Text size="sm">{t("There was no time for {n} more: import the file again, and it goes on from there.", { n: found.left })}</Text>}
-      {found.reasons.map((one, index) => <Text key={index} size="sm" className="wrap">{one.what || t("Without a name")}: {said(one.why)}</Text>)}
+      title={t("{added} new, {changed} updated, {same} unchanged, {refused} rejected", { added: found.new, changed: found.changed, same: found.same, refused: found.refused })}>
+      {found.left > 0 && <Text size="sm">{t("The import timed out with {n} items left. Import the file again to continue.", { n: found.left })}</Text>}
+      {found.reasons.map((one, index) => <Text key={index} size="sm" className="wrap">{one.what || t("Unnamed")}: {said(one.why)}</Text>)}
       {found.refused > found.reasons.length && <Text size="sm">…</Text>}
     </Alert>
   );

@@ -32,8 +32,8 @@ export function Calendars({ home, actions }: { home: Home; actions?: ReactNode }
         </Group>
         <Text size="sm">
           {home === OWN
-            ? t("Open one to share or publish it, to import or export it, or for its address, which other programs ask for.")
-            : t("Open one to share or publish it, to import or export it.")}
+            ? t("Open an entry to share, publish, import or export it, or to see its URL for other clients.")
+            : t("Open an entry to share, publish, import or export it.")}
         </Text>
         <Loaded query={calendars}>
           {(found) => {
@@ -43,13 +43,13 @@ export function Calendars({ home, actions }: { home: Home; actions?: ReactNode }
                 {found.items.length > 0 && <Listing label={home === OWN ? t("Your calendars and address books") : t("Calendars and address books")} rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
                   columns={[
                     { title: t("Name"), cell: (one) => one.name },
-                    { title: t("What"), cell: (one) => KINDS[one.kind] },
-                    { title: t("Entries"), cell: (one) => one.objects },
+                    { title: t("Type"), cell: (one) => KINDS[one.kind] },
+                    { title: t("Items"), cell: (one) => one.objects },
                     { title: t("Shared with"), cell: (one) => sharedWith(one.shares) },
                   ]} />}
                 {home === OWN && found.others.length > 0 && <Others calendars={found.others} />}
                 {home === OWN && found.silent.length > 0 && (
-                  <Text size="sm" c="dimmed">{t("What {names} shares with you cannot be shown at the moment.", { names: found.silent.map((one) => one.name).join(", ") })}</Text>
+                  <Text size="sm" c="dimmed">{t("The items shared by {names} are temporarily unavailable.", { names: found.silent.map((one) => one.name).join(", ") })}</Text>
                 )}
                 {open && <CalendarEditor home={home} calendar={open} close={() => setOpened(null)} />}
               </Stack>
@@ -69,15 +69,15 @@ function Others({ calendars }: { calendars: Schemas["OthersCalendarView"][] }) {
     api("put", "/session/subscriptions/{owner}/{folder}", { at: { owner: one.owner.id, folder: one.id }, body: { subscribed } }));
   return (
     <>
-      <Title order={3} size="h5">{t("Of others")}</Title>
-      <Listing label={t("Calendars and address books of others")} rows={calendars} rowKey={(one) => `${one.owner.id} ${one.id}`} onOpen={setOpened}
+      <Title order={3} size="h5">{t("Shared with you")}</Title>
+      <Listing label={t("Shared calendars and address books")} rows={calendars} rowKey={(one) => `${one.owner.id} ${one.id}`} onOpen={setOpened}
         columns={[
           { title: t("Name"), cell: (one) => one.name },
-          { title: t("Whose"), cell: (one) => one.owner.name },
-          { title: t("What"), cell: (one) => KINDS[one.kind] },
-          { title: t("You|may"), cell: (one) => MAY[one.access].you },
-          { title: t("In your programs"), cell: (one) => (
-            <Checkbox aria-label={t("Show {name} of {owner} in your programs", { name: one.name, owner: one.owner.name })} checked={one.subscribed}
+          { title: t("Owner"), cell: (one) => one.owner.name },
+          { title: t("Type"), cell: (one) => KINDS[one.kind] },
+          { title: t("Your permission"), cell: (one) => MAY[one.access].you },
+          { title: t("Show in clients"), cell: (one) => (
+            <Checkbox aria-label={t("Show {name} of {owner} in your clients", { name: one.name, owner: one.owner.name })} checked={one.subscribed}
               onChange={(e) => show.mutate({ one, subscribed: e.currentTarget.checked })} />
           ) },
         ]} />
@@ -98,7 +98,7 @@ function NewCalendar({ home, close }: { home: Home; close: () => void }) {
   return (
     <Editor title={t("Add a calendar or an address book")} opened onClose={close} busy={make.isPending} error={make.error} save={t("Add")} onSave={() => make.mutate()}>
       <TextInput label={t("Name")} required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(make.error, "name")} data-autofocus />
-      <Select label={t("For|what")} allowDeselect={false} value={kind} data={Object.entries(KINDS).map(([value, label]) => ({ value, label }))}
+      <Select label={t("Content type")} allowDeselect={false} value={kind} data={Object.entries(KINDS).map(([value, label]) => ({ value, label }))}
         onChange={(value) => setKind((value ?? "calendar") as Kind)} />
     </Editor>
   );

@@ -28,12 +28,12 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
             <Paper withBorder p="md">
               <Stack>
                 <Group justify="space-between">
-                  <Title order={2} size="h4">{t("Folders of mail")}</Title>
+                  <Title order={2} size="h4">{t("Mail folders")}</Title>
                   {kind === "public" && <Button variant="default" onClick={() => setAdding(true)}>{t("Add a folder")}</Button>}
                 </Group>
-                <Text size="sm">{t("Mail programs show them below “{folder}”. A new folder is shared like the one above it.", { folder: kind === "public" ? `Public` : `Shared` })}</Text>
+                <Text size="sm">{t("Mail clients show these folders under “{folder}”. A new folder inherits the permissions of its parent.", { folder: kind === "public" ? `Public` : `Shared` })}</Text>
                 {found.items.length > 0 && (
-                  <Listing label={t("Folders of mail")} rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+                  <Listing label={t("Mail folders")} rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
                     columns={[
                       { title: t("Name"), cell: (one) => one.name },
                       { title: t("Messages"), cell: (one) => one.messages },
@@ -43,7 +43,7 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
               </Stack>
             </Paper>
             <Paper withBorder p="md">
-              <Shares home={home} folder="0" shares={found.all} events title={t("Who sees all folders, calendars and address books")} />
+              <Shares home={home} folder="0" shares={found.all} events title={t("Access to all folders, calendars and address books")} />
             </Paper>
             {adding && <PublicFolder home={home} close={() => setAdding(false)} />}
             {open && kind === "public" && <PublicFolder home={home} folder={open} close={close} />}
@@ -62,13 +62,13 @@ function PublicFolder({ home, folder, close }: { home: Home; folder?: Folder; cl
   const path = folder ? `${home}/folders/${folder.id}` : `${home}/folders`;
   const save = useChange(() => request(folder ? "put" : "post", path, { name } satisfies Schemas["MailFolderName"]), close);
   return (
-    <Editor title={folder?.name ?? t("Add a folder of mail")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+    <Editor title={folder?.name ?? t("Add a mail folder")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
       extra={folder && (
-        <RemoveButton what={folder.name} consequence={t("All messages in it go with it, for everybody.")} onRemoved={close} remove={() => request("delete", path)} />
+        <RemoveButton what={folder.name} consequence={t("All messages in the folder are deleted for all users.")} onRemoved={close} remove={() => request("delete", path)} />
       )}>
-      <TextInput label={t("Name")} description={t("Levels are separated by /")} required value={name} onChange={(e) => setName(e.currentTarget.value)}
+      <TextInput label={t("Name")} description={t("Use / to create a subfolder")} required value={name} onChange={(e) => setName(e.currentTarget.value)}
         error={fieldError(save.error, "name")} data-autofocus />
-      {folder && <Shares home={home} folder={folder.id} shares={folder.shares} events={false} title={t("Who sees it")} />}
+      {folder && <Shares home={home} folder={folder.id} shares={folder.shares} events={false} title={t("Permissions")} />}
     </Editor>
   );
 }

@@ -11,10 +11,10 @@ type Level = Schemas["AccessLevel"];
 
 /** What somebody may do, in words. */
 export const MAY: Record<Level, { they: string; you: string }> = {
-  busy: { they: t("sees busy times"), you: t("see busy times") },
-  read: { they: t("sees it"), you: t("see it") },
-  write: { they: t("changes it"), you: t("change it") },
-  own: { they: t("manages it"), you: t("manage it") },
+  busy: { they: t("can see free/busy"), you: t("can see free/busy|you") },
+  read: { they: t("can view"), you: t("can view|you") },
+  write: { they: t("can edit"), you: t("can edit|you") },
+  own: { they: t("can manage"), you: t("can manage|you") },
 };
 
 /** One of those who have a right, with what can be done about that. */
@@ -50,18 +50,18 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
   const share = useChange((body: Schemas["ShareInput"]) => request("post", path, body), () => setWho(""));
   const stop = useChange((id: string) => request("delete", `${path}/${id}`));
   const levels = Object.entries(MAY).filter(([value]) => props.events || value !== "busy").map(([value, { they }]) => ({ value, label: they }));
-  const title = props.title ?? t("Who else sees it");
+  const title = props.title ?? t("Sharing permissions");
   const give = () => share.mutate({ who, access: level });
   const shareOnSave = useChange(() => request("post", path, { who, access: level } satisfies Schemas["ShareInput"]), () => setWho(""));
   useSection(who.trim() !== "", shareOnSave.mutateAsync);
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{title}</Text>
-      {props.shares.length === 0 && <Text size="sm" c="dimmed">{t("Nobody.")}</Text>}
+      {props.shares.length === 0 && <Text size="sm" c="dimmed">{t("No one.")}</Text>}
       <Stack gap="xs" role="list" aria-label={title}>
         {props.shares.map(({ who: one, access }) => (
           <Holder key={one.id} who={one}>
-            <Select w={170} aria-label={t("What {name} may do", { name: one.name })} allowDeselect={false} data={levels} value={access} disabled={share.isPending}
+            <Select w={170} aria-label={t("Permission for {name}", { name: one.name })} allowDeselect={false} data={levels} value={access} disabled={share.isPending}
               onChange={(value) => value && share.mutate({ who: one.id, access: value as Level })} />
             <Button variant="subtle" color="red" loading={stop.isPending && stop.variables === one.id} onClick={() => stop.mutate(one.id)}
               aria-label={t("Stop sharing with {name}", { name: one.name })}>{t("Stop|sharing")}</Button>
@@ -69,11 +69,11 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
         ))}
       </Stack>
       <Group align="flex-end">
-        <Who label={t("Share it with")} description={t("Address or name of a colleague or a group; @domain for all")} value={who} set={setWho} give={give} />
-        <Select w={170} label={t("Who then")} allowDeselect={false} data={levels} value={level} onChange={(value) => value && setLevel(value as Level)} />
+        <Who label={t("Share with")} description={t("Name or address of a user or group, or @domain for everyone")} value={who} set={setWho} give={give} />
+        <Select w={170} label={t("Access level")} allowDeselect={false} data={levels} value={level} onChange={(value) => value && setLevel(value as Level)} />
         <Button variant="default" disabled={who.trim() === ""} loading={share.isPending} onClick={give}>{t("Share")}</Button>
       </Group>
-      <Text size="xs" c="dimmed">{t("Who manages it also shares and renames it.")} {props.events && t("Of private events they all know only the times.")}</Text>
+      <Text size="xs" c="dimmed">{t("Users who can manage it can also share and rename it.")} {props.events && t("Private events are shown only as busy times.")}</Text>
       <ProblemAlert error={share.error ?? stop.error} />
     </Stack>
   );
@@ -87,26 +87,26 @@ export function Deputies({ home, deputies, members }: { home: Home; deputies: Sc
   const addOnSave = useChange(add, () => setWho(""));
   useSection(who.trim() !== "", addOnSave.mutateAsync);
   const dismiss = useChange((id: string) => request("delete", `${home}/deputies/${id}`));
-  const title = members ? t("Members") : t("Deputies");
+  const title = members ? t("Members") : t("Delegates");
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{title}</Text>
       <Text size="sm">
         {members
-          ? t("They have all its folders among their own, and send as it. The folder “Who did what” tells them of each other.")
-          : t("They send mail from this address, named as its senders, and invite and answer in the calendars that they may change. They see only what is shared with them.")}
+          ? t("Members have full access to the mailbox and can send as its address. The folder “Who did what” is their activity log.")
+          : t("Delegates can send on behalf of this address, and can send and answer invitations in the calendars that they can edit. They see only what is shared with them.")}
       </Text>
       <Stack gap="xs" role="list" aria-label={title}>
         {deputies.map((one) => (
           <Holder key={one.id} who={one}>
             <Button variant="subtle" color="red" loading={dismiss.isPending && dismiss.variables === one.id} onClick={() => dismiss.mutate(one.id)}
-              aria-label={members ? t("Take {name} out of the members", { name: one.name }) : t("Take {name} out of the deputies", { name: one.name })}>{t("Take out")}</Button>
+              aria-label={members ? t("Remove member {name}", { name: one.name }) : t("Remove delegate {name}", { name: one.name })}>{t("Remove")}</Button>
           </Holder>
         ))}
       </Stack>
       <Group align="flex-end">
-        <Who label={members ? t("New member") : t("New deputy")} description={t("Address or name of a colleague or a group")} value={who} set={setWho} give={() => name.mutate()} />
-        <Button variant="default" disabled={who.trim() === ""} loading={name.isPending} onClick={() => name.mutate()}>{members ? t("Add the member") : t("Add the deputy")}</Button>
+        <Who label={members ? t("New member") : t("New delegate")} description={t("Name or address of a user or group")} value={who} set={setWho} give={() => name.mutate()} />
+        <Button variant="default" disabled={who.trim() === ""} loading={name.isPending} onClick={() => name.mutate()}>{members ? t("Add member") : t("Add delegate")}</Button>
       </Group>
       <ProblemAlert error={name.error ?? dismiss.error} />
     </Stack>
