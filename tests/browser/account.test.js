@@ -29,7 +29,7 @@ function codeOf(key) {
 async function account(name, viewport = DESK, password = PASSWORD) {
   const tab = await open(browser, URL, viewport);
   await signOn(tab.page, URL, name, password);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await tab.page.goto(`${URL}/account`);
   await tab.page.getByRole("heading", { name: "Your account", level: 1 }).waitFor();
   return tab;
@@ -108,7 +108,7 @@ test("a second factor is turned on with a telephone, asked for at the sign-on, a
   await signOn(other.page, URL, "anna", PASSWORD);
   await other.page.getByLabel(/Verification code or recovery/).fill(codes[0]);
   await other.page.keyboard.press("Enter");
-  await other.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await other.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await finish(other);
 
   await page.getByRole("button", { name: "Turn off" }).click();
@@ -154,7 +154,7 @@ test("an administrator sees and ends what a user signs on with", async () => {
   await go(page, "Users");
   await page.getByRole("button", { name: "Chen" }).click();
   const dialog = page.getByRole("dialog", { name: /^Chen/ });
-  await dialog.getByRole("tab", { name: "Sign-on" }).click();
+  await dialog.getByRole("tab", { name: "Sign-in" }).click();
   const row = dialog.getByRole("listitem").filter({ hasText: "old laptop" });
   await row.waitFor();
   await shot(page, "user-sign-on");
@@ -165,10 +165,10 @@ test("an administrator sees and ends what a user signs on with", async () => {
   const { shown } = await makePassword(page, "scanner", { without: ["Mail (IMAP)", "Mail (POP3)", "Address book"] });
   await shown.getByRole("button", { name: "Close" }).last().click();
   await dialog.getByRole("listitem").filter({ hasText: "scanner" }).getByText("Sending").waitFor();
-  await dialog.getByRole("button", { name: "End a lock-out" }).click();
+  await dialog.getByRole("button", { name: "Unlock account" }).click();
   await dialog.getByText("The account is not locked out.").waitFor();
   await dialog.getByRole("button", { name: "Sign out everywhere" }).click();
-  await dialog.getByText("All sessions of the user have ended").waitFor();
+  await dialog.getByText("The user has been signed out").waitFor();
   await user.page.reload();
   await user.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await finish(user);
@@ -182,10 +182,10 @@ test("whoever must choose a new password is asked for it at the sign-on", async 
   await go(page, "Users");
   await page.getByRole("button", { name: "Chen" }).click();
   const dialog = page.getByRole("dialog", { name: /^Chen/ });
-  await dialog.getByRole("tab", { name: "Sign-on" }).click();
-  const ask = dialog.getByRole("switch", { name: /^Must choose a new password/ });
+  await dialog.getByRole("tab", { name: "Sign-in" }).click();
+  const ask = dialog.getByRole("switch", { name: /^Require password change/ });
   await ask.click();
-  await dialog.getByRole("switch", { name: /^Must choose a new password/, checked: true }).waitFor();
+  await dialog.getByRole("switch", { name: /^Require password change/, checked: true }).waitFor();
   await dialog.getByRole("button", { name: "Save", exact: true }).click();
   await dialog.waitFor({ state: "hidden" });
   await finish(tab);
@@ -203,7 +203,7 @@ test("whoever must choose a new password is asked for it at the sign-on", async 
   await type("short");
   await user.page.getByRole("alert").getByText(/at least 10 characters/).waitFor();
   await type(NEXT_PASSWORD);
-  await user.page.getByText("You are signed on as").waitFor();
+  await user.page.getByText("You are signed in as").waitFor();
   await finish(user);
   await finish(await account("chen", DESK, NEXT_PASSWORD));
 });

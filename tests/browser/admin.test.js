@@ -19,7 +19,7 @@ after(async () => { await browser?.close(); });
 async function administrator(viewport = DESK) {
   const tab = await open(browser, URL, viewport);
   await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   return tab;
 }
 
@@ -42,9 +42,9 @@ async function refetch(page, path) {
   await (await response).finished();
 }
 
-async function removeOpened(page) {
-  await page.getByRole("dialog").getByRole("button", { name: "Remove", exact: true }).click();
-  await page.getByRole("dialog", { name: /^Remove .*\?$/ }).getByRole("button", { name: "Remove", exact: true }).click();
+async function removeOpened(page, label) {
+  await page.getByRole("dialog").getByRole("button", { name: label, exact: true }).click();
+  await page.getByRole("dialog", { name: new RegExp(`^${label} .*\\?$`) }).getByRole("button", { name: label, exact: true }).click();
 }
 
 test("a wrong password is refused in plain words, and the right one opens the start page", async () => {
@@ -74,7 +74,7 @@ test("sign-on works with the keyboard alone", async () => {
   await tab.page.keyboard.press("Tab");
   await tab.page.keyboard.type(PASSWORD);
   await tab.page.keyboard.press("Enter");
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await finish(tab);
 });
 
@@ -93,7 +93,7 @@ test("whoever is not signed on gets the sign-on page, and after signing off too"
 
 test("a session that ends on the server leads back to the sign-on page", async () => {
   const tab = await administrator();
-  const link = tab.page.getByRole("link", { name: "Mail", exact: true });
+  const link = tab.page.getByRole("link", { name: "Mail flow", exact: true });
   await link.waitFor();
   const answer = await tab.context.request.delete(`${URL}/api/v1/session`, {
     headers: { "x-posthouse-request": "1" }, ignoreHTTPSErrors: true,
@@ -112,7 +112,7 @@ test("a user can be added, found, changed and removed", async () => {
   await go(page, "Users");
   await page.getByRole("button", { name: "Add a user" }).click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByLabel("Login name").fill(name);
+  await dialog.getByLabel("Username").fill(name);
   await dialog.getByLabel("Full name").fill("Anna Adler");
   await dialog.getByLabel("Password", { exact: true }).fill("short");
   await dialog.getByRole("button", { name: "Save" }).click();
@@ -120,14 +120,14 @@ test("a user can be added, found, changed and removed", async () => {
   assert.match(await dialog.innerText(), /at least 10 characters/i);
   await shot(page, "user-add-refused");
   await dialog.getByLabel("Password", { exact: true }).fill("a better password 7");
-  await dialog.getByRole("tab", { name: "Person" }).click();
-  await dialog.getByLabel("Telephone", { exact: true }).fill("+49 30 1234");
+  await dialog.getByRole("tab", { name: "Contact" }).click();
+  await dialog.getByLabel("Phone", { exact: true }).fill("+49 30 1234");
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.waitFor({ state: "hidden" });
   await search(page, name);
   await page.getByRole("button", { name: "Anna Adler" }).waitFor();
   await shot(page, "users");
-  const idle = page.getByRole("checkbox", { name: "Not signed on for 90 days" });
+  const idle = page.getByRole("checkbox", { name: "No sign-in for 90 days" });
   await idle.check();
   await page.getByText("Nothing matches").waitFor();
   await idle.uncheck();
@@ -137,22 +137,22 @@ test("a user can be added, found, changed and removed", async () => {
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.waitFor({ state: "hidden" });
   await page.getByRole("button", { name: "Anna Berger" }).click();
-  await dialog.getByRole("tab", { name: "Person" }).click();
+  await dialog.getByRole("tab", { name: "Contact" }).click();
   await dialog.locator("input[type=file]").setInputFiles({ name: "anna.png", mimeType: "image/png", buffer: PICTURE });
   await dialog.getByRole("button", { name: "Remove the photo" }).waitFor({ state: "attached" });
-  await dialog.getByRole("tab", { name: "Person" }).click();
+  await dialog.getByRole("tab", { name: "Contact" }).click();
   await page.waitForFunction(() => document.querySelector("[role=dialog] img")?.naturalWidth === 8);
   await shot(page, "user-photo");
   await dialog.getByRole("button", { name: "Remove the photo" }).click();
   await dialog.getByRole("button", { name: "Choose a photo" }).waitFor({ state: "attached" });
-  await dialog.getByRole("tab", { name: "Sign-on" }).click();
-  await dialog.getByRole("switch", { name: "May sign on" }).click();
+  await dialog.getByRole("tab", { name: "Sign-in" }).click();
+  await dialog.getByRole("switch", { name: "Account enabled" }).click();
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.waitFor({ state: "hidden" });
   await page.getByRole("button", { name: "Anna Berger" }).click();
-  await dialog.getByRole("tab", { name: "Sign-on" }).click();
-  await dialog.getByText("Disabled because").waitFor();
-  await removeOpened(page);
+  await dialog.getByRole("tab", { name: "Sign-in" }).click();
+  await dialog.getByText("Reason for disabling").waitFor();
+  await removeOpened(page, "Delete user");
   await page.getByText("Nothing matches").waitFor();
   await finish(tab);
 });
@@ -168,7 +168,7 @@ test("Save and Enter store every tab of the user dialog, and a refusal keeps the
   await go(page, "Users");
   await search(page, name);
   await page.getByRole("button", { name }).click();
-  await openTab("Sign-on");
+  await openTab("Sign-in");
   await password.fill(newPassword);
   await password.press("Enter");
   await dialog.waitFor({ state: "hidden" });
@@ -179,28 +179,28 @@ test("Save and Enter store every tab of the user dialog, and a refusal keeps the
 
   await page.getByRole("button", { name }).click();
   await dialog.getByLabel("Description").fill("has left");
-  await openTab("Sign-on");
+  await openTab("Sign-in");
   await password.fill("short");
-  await dialog.getByRole("combobox", { name: "Mail after leaving" }).click();
-  await page.getByRole("option", { name: "Forward it" }).click();
+  await dialog.getByRole("combobox", { name: "Mail after offboarding" }).click();
+  await page.getByRole("option", { name: "Forward", exact: true }).click();
   await dialog.getByLabel("Forward to").fill(NAME);
-  await dialog.getByRole("switch", { name: "May sign on" }).click();
+  await dialog.getByRole("switch", { name: "Account enabled" }).click();
   // Escape closes only the topmost dialog.
   await dialog.getByRole("button", { name: "Add an app password" }).click();
   await page.getByLabel("Device or app").press("Escape");
   await page.getByLabel("Device or app").waitFor({ state: "detached" });
   await openTab("Sharing");
   await dialog.getByLabel("New delegate").fill(NAME);
-  await openTab("Clean-out");
+  await openTab("Retention");
   await dialog.getByLabel("Trash", { exact: true }).fill("14");
   // A photo is stored immediately and changes the version of the user.
-  await openTab("Person");
+  await openTab("Contact");
   await dialog.locator("input[type=file]").setInputFiles({ name: "gerd.png", mimeType: "image/png", buffer: PICTURE });
   await dialog.getByRole("button", { name: "Remove the photo" }).waitFor();
   await dialog.getByRole("button", { name: "Save", exact: true }).click();
-  await page.getByRole("button", { name: "Save the rules" }).click();
+  await page.getByRole("button", { name: "Save policy" }).click();
   await dialog.getByRole("alert").getByText(/at least 10 characters/i).waitFor();
-  await openTab("Sign-on");
+  await openTab("Sign-in");
   assert.equal(await password.inputValue(), "short");
   await shot(page, "user-sign-on-refused");
   await password.fill("a third password 3");
@@ -230,7 +230,7 @@ test("Save stores the lists and the script of a domain, and shows why an entry i
   await page.getByRole("button", { name }).click();
   await dialog.getByLabel("Description").fill("branch office");
   await dialog.getByLabel("Blocked senders").fill("not a domain");
-  await dialog.getByLabel("Script for the mail of its users").fill("keep;");
+  await dialog.getByLabel("Sieve script for this domain").fill("keep;");
   await dialog.getByLabel("Description").press("Enter");
   await dialog.getByRole("alert").getByText("not a domain").waitFor();
   await shot(page, "domain-refused");
@@ -293,20 +293,20 @@ test("several users are changed at once, and who could not be is named", async (
   await page.getByText("3 entries").waitFor();
   await page.getByRole("checkbox", { name: "Select all on this page" }).check();
   await page.getByRole("checkbox", { name: `Select ${word}-fritz` }).uncheck();
-  await page.getByText("2 chosen").waitFor();
+  await page.getByText("2 selected").waitFor();
   await shot(page, "users-chosen");
-  await page.getByRole("button", { name: "Change them" }).click();
-  const dialog = page.getByRole("dialog", { name: "Change 2 users" });
+  await page.getByRole("button", { name: "Edit selected" }).click();
+  const dialog = page.getByRole("dialog", { name: "Edit 2 users" });
   await dialog.getByLabel("Department").fill("Night");
-  await dialog.getByLabel("Largest mailbox in MB").fill("300");
-  await dialog.getByRole("combobox", { name: "Sign-on" }).click();
+  await dialog.getByLabel("Mailbox quota (MB)").fill("300");
+  await dialog.getByRole("combobox", { name: "Account status" }).click();
   await page.getByRole("option", { name: "Disabled", exact: true }).click();
-  await dialog.getByLabel("Disabled because").fill("on leave");
-  await dialog.getByLabel("Put into a group").fill(word);
+  await dialog.getByLabel("Reason for disabling").fill("on leave");
+  await dialog.getByLabel("Add to a group").fill(word);
   await page.getByRole("option").first().click();
   await shot(page, "users-several");
   await dialog.getByRole("button", { name: "Save" }).click();
-  await page.getByText("2 chosen").waitFor({ state: "hidden" });
+  await page.getByText("2 selected").waitFor({ state: "hidden" });
   const now = await Promise.all(users.map((user) => call("GET", `/users/${user.id}`)));
   assert.deepEqual(
     now.map((user) => [user.person.title, user.person.department, user.quota_bytes, user.quota_items, user.disabled_because]),
@@ -319,9 +319,9 @@ test("several users are changed at once, and who could not be is named", async (
   await page.getByRole("checkbox", { name: `Select ${word}-fritz` }).check();
   await search(page, NAME);
   await page.getByRole("checkbox", { name: "Select all on this page" }).check();
-  await page.getByRole("button", { name: "Change them" }).click();
-  const other = page.getByRole("dialog", { name: /^Change \d+ users?$/ });
-  await other.getByRole("combobox", { name: "May administer" }).click();
+  await page.getByRole("button", { name: "Edit selected" }).click();
+  const other = page.getByRole("dialog", { name: /^Edit \d+ users?$/ });
+  await other.getByRole("combobox", { name: "Admin role" }).click();
   await page.getByRole("option", { name: "None", exact: true }).click();
   await other.getByLabel("Description").fill("changed with others");
   await other.getByRole("button", { name: "Save" }).click();
@@ -343,7 +343,7 @@ test("a group and an alias can be added, changed and removed, and an address be 
   await go(page, "Groups");
   await page.getByRole("button", { name: "Add a group" }).click();
   await dialog.getByRole("textbox", { name: "Name", exact: true }).fill(group);
-  await dialog.getByLabel("Further addresses").fill(group);
+  await dialog.getByLabel("Additional addresses").fill(group);
   await dialog.getByLabel("Add a member").fill(NAME);
   await page.getByRole("option").first().click();
   await dialog.getByRole("list", { name: "Members" }).getByText(NAME).first().waitFor();
@@ -369,24 +369,24 @@ test("a group and an alias can be added, changed and removed, and an address be 
   await shot(page, "aliases");
   const address = (await row.innerText()).replace("*", "rmation");
 
-  await go(page, "Check an address");
+  await go(page, "Address lookup");
   await page.getByRole("textbox", { name: "Address" }).fill(address);
-  await page.getByRole("button", { name: "Check" }).click();
+  await page.getByRole("button", { name: "Look up" }).click();
   await page.getByText("Mail for this address is accepted.").waitFor();
   await shot(page, "check");
   await page.getByRole("textbox", { name: "Address" }).fill(`nobody-${address}`);
-  await page.getByRole("button", { name: "Check" }).click();
-  await page.getByText("Nobody has this address").waitFor();
+  await page.getByRole("button", { name: "Look up" }).click();
+  await page.getByText("This address does not exist").waitFor();
 
   await go(page, "Aliases");
   await search(page, `info-${RUN}`);
   await row.click();
-  await removeOpened(page);
+  await removeOpened(page, "Delete alias");
   await page.getByText("Nothing matches").waitFor();
   await go(page, "Groups");
   await search(page, group);
   await page.getByRole("button", { name: group }).click();
-  await removeOpened(page);
+  await removeOpened(page, "Delete group");
   await page.getByText("Nothing matches").waitFor();
   await finish(tab);
 });
@@ -394,8 +394,8 @@ test("a group and an alias can be added, changed and removed, and an address be 
 test("every page of the administration shows itself, on a desk and on a phone", async () => {
   const pages = [
     ["Users", "/users"], ["Groups", "/groups"], ["Aliases", "/aliases"], ["Contacts", "/contacts"],
-    ["Rooms and equipment", "/resources"], ["Check an address", "/check"], ["Domains", "/domains"], ["Queue", "/queue"], ["Directories", "/sources"],
-    ["Membership", "/membership"], ["Kerberos", "/kerberos"], ["Failed sign-ons", "/failures"], ["All settings", "/settings"], ["Address book", "/address-book"],
+    ["Rooms and equipment", "/resources"], ["Address lookup", "/check"], ["Domains", "/domains"], ["Queue", "/queue"], ["Directories", "/sources"],
+    ["Active Directory join", "/membership"], ["Kerberos", "/kerberos"], ["Failed sign-ins", "/failures"], ["All settings", "/settings"], ["Global address list", "/address-book"],
     ["Passwords", "/passwords"], ["Audit log", "/audit"],
     ["Shared mailboxes", "/shared-mailboxes"], ["Public folders", "/public-folders"], ["Your account", "/account"],
   ];
@@ -416,9 +416,9 @@ test("every page of the administration shows itself, on a desk and on a phone", 
       await tab.page.getByRole("link", { name: "System", exact: true }).waitFor();
       await tab.page.waitForTimeout(300);
       await shot(tab.page, "phone-menu");
-      await tab.page.getByRole("link", { name: "People", exact: true }).click();
+      await tab.page.getByRole("link", { name: "Accounts", exact: true }).click();
       await tab.page.getByRole("button", { name: "Add a user" }).click();
-      await tab.page.getByRole("dialog").getByLabel("Login name").waitFor();
+      await tab.page.getByRole("dialog").getByLabel("Username").waitFor();
       await shot(tab.page, "phone-user-add");
     }
     await tab.page.goto(`${URL}/source`);
@@ -438,7 +438,7 @@ test("a setting can be changed and goes back to its default", async () => {
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByText("44 seconds (changed)").waitFor();
   await open();
-  await dialog.getByRole("button", { name: "Back to the default" }).click();
+  await dialog.getByRole("button", { name: "Reset to default" }).click();
   await dialog.waitFor({ state: "hidden" });
   await page.getByText("(changed)").waitFor({ state: "detached" });
   await go(page, "Audit log");
@@ -458,7 +458,7 @@ test("the lock-out of an address is ended, and a name that nobody has is refused
   const tab = await administrator();
   const { page } = tab;
   const dialog = page.getByRole("dialog");
-  await go(page, "Failed sign-ons");
+  await go(page, "Failed sign-ins");
   await page.getByRole("button", { name: "End a lock-out" }).click();
   await dialog.getByRole("textbox", { name: "User or address" }).fill("nobody-here");
   await dialog.getByRole("button", { name: "End it" }).click();
@@ -497,14 +497,14 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
     made.push((await answer.json()).id);
     const other = await open(browser, URL);
     await signOn(other.page, URL, name, "a test password 5");
-    await other.page.getByText("You are signed on as").waitFor();
+    await other.page.getByText("You are signed in as").waitFor();
     const links = await other.page.getByRole("navigation").getByRole("link").allInnerTexts();
-    const expected = rights === "none" ? ["Start", "Open your mail"] : ["Start", "People", "Mail", "Webmail", "Open your mail"];
+    const expected = rights === "none" ? ["Dashboard", "Open webmail"] : ["Dashboard", "Accounts", "Mail flow", "Webmail", "Open webmail"];
     assert.deepEqual(links, expected);
     if (rights !== "none") {
       await go(other.page, "Domains");
-      const tabs = await other.page.getByRole("navigation", { name: "Mail", exact: true }).getByRole("link").allInnerTexts();
-      assert.deepEqual(tabs, ["Domains", "DNS records", "Check an address", "Bin and clean-out"]);
+      const tabs = await other.page.getByRole("navigation", { name: "Mail flow", exact: true }).getByRole("link").allInnerTexts();
+      assert.deepEqual(tabs, ["Domains", "DNS records", "Address lookup", "Retention"]);
     }
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);

@@ -68,7 +68,7 @@ test("what one node gives, a blank one takes", async () => {
   const restored = await servesAt(browser);
   const second = await open(browser, restored, DESK);
   await signOn(second.page, restored, "admin", need("POSTHOUSE_PASSWORD"));
-  await second.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await second.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await finish(second);
   await finish(tab);
 });

@@ -126,12 +126,12 @@ export async function signOn(page, url, name, password) {
 
 /** The pages of the administration by the areas of its menu. */
 const AREAS = {
-  "People": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Kept mailboxes", "Address book", "Moving here"],
-  "Mail": ["Domains", "DNS records", "Where is my message?", "Check an address", "Queue", "Junk and viruses", "Sending", "Limits", "Bin and clean-out", "Figures"],
-  "Archive": ["Rules and holds", "Volumes"],
-  "Webmail": ["Appearance", "Sessions and pictures"],
-  "Sign-on": ["Directories", "Membership", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Failed sign-ons"],
-  "System": ["Cluster", "Updates", "Backup", "Certificate", "Networks and times", "Log", "Audit log", "All settings"],
+  "Accounts": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Retained mailboxes", "Global address list", "Migration"],
+  "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Spam and antivirus", "Outbound mail", "Limits", "Retention", "Statistics"],
+  "Archive": ["Rules and legal holds", "Volumes"],
+  "Webmail": ["Appearance", "Sessions and images"],
+  "Authentication": ["Directories", "Active Directory join", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Failed sign-ins"],
+  "System": ["Cluster", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Log", "Audit log", "All settings"],
 };
 
 /** Opens a page of the administration as people do: by the menu and a tab. */

@@ -14,7 +14,7 @@ after(async () => { await browser?.close(); });
 async function account(name, viewport) {
   const tab = await open(browser, URL, viewport);
   await signOn(tab.page, URL, name, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await tab.page.goto(`${URL}/account`);
   await tab.page.getByRole("heading", { name: "Calendars and contacts" }).waitFor();
   return tab;
@@ -123,7 +123,7 @@ test("an administrator makes a shared mailbox and public folders, which a user t
   await dialog.getByRole("button", { name: "Cancel" }).click();
 
   await go(page, "Public folders");
-  await page.getByRole("button", { name: "Begin with public folders" }).click();
+  await page.getByRole("button", { name: "Enable public folders" }).click();
   for (const [button, name, save] of [["Add a folder", "News", "Save"], ["Add", "Holidays", "Add"]]) {
     await page.getByRole("button", { name: button, exact: true }).click();
     await dialog.getByLabel(/^Name/).fill(name);

@@ -32,7 +32,7 @@ function scene(name, title, body) {
 async function administrator(url) {
   const tab = await open(browser, url, DESK);
   await signOn(tab.page, url, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   return tab;
 }
 

@@ -15,7 +15,7 @@ after(async () => { await browser?.close(); });
 async function clusterPage(viewport = DESK) {
   const tab = await open(browser, URL, viewport, { permissions: ["clipboard-read", "clipboard-write"] });
   await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await go(tab.page, "Cluster");
   await tab.page.getByRole("heading", { name: "Cluster", level: 1 }).waitFor();
   return tab;

@@ -32,14 +32,14 @@ test("lists come in, and mailboxes go out", async () => {
   const tab = await open(browser, URL, DESK);
   const { page } = tab;
   await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await page.goto(`${URL}/import`);
   await page.locator('input[type="file"]').setInputFiles({ name: "zimbra", mimeType: "text/plain", buffer: Buffer.from(ZIMBRA) });
   await page.getByText("Passwords that the old server has scrambled").waitFor();
   await page.getByRole("switch", { name: /Generate passwords/ }).press("Space");
   await shot(page, "import-lists");
-  await page.getByRole("button", { name: "Make 1 user, 1 group" }).click();
-  await page.getByText("1 user, 1 group were made").waitFor();
+  await page.getByRole("button", { name: "Create 1 user, 1 group" }).click();
+  await page.getByText("1 user, 1 group were created").waitFor();
 
   await page.goto(`${URL}/users`);
   await page.getByRole("button", { name: "erika", exact: true }).click();

@@ -14,7 +14,7 @@ before(async () => {
   tab = await open(browser, URL);
   page = tab.page;
   await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
 });
 after(async () => {
   try { await finish(tab); } finally { await browser?.close(); }
@@ -45,12 +45,12 @@ test("sizes and times are shown and typed in units", async () => {
   await page.getByText("30 minutes", { exact: true }).waitFor();
   await assertAccessible(page);
   await shot(page, "limits");
-  await page.getByRole("button", { name: "Largest message" }).click();
+  await page.getByRole("button", { name: "Maximum message size" }).click();
   const dialog = page.getByRole("dialog");
   assert.equal(await dialog.getByRole("textbox").inputValue(), "50");
   await dialog.getByRole("combobox").selectOption("GB");
   await dialog.getByRole("button", { name: "Save" }).click();
-  await dialog.getByText("It must be from 64 KB to 256 MB.").waitFor();
+  await dialog.getByText("Enter a value from 64 KB to 256 MB.").waitFor();
   await dialog.getByRole("textbox").fill("0.125");
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByText("128 MB (changed)").waitFor();
@@ -67,7 +67,7 @@ test("a list of several pages is sorted as a whole, by the keyboard", async () =
     await page.locator("tbody tr:first-child", { hasText: first }).waitFor();
   }
   await page.setViewportSize(PHONE);
-  await page.getByLabel("Order of: Contacts").selectOption("By name");
+  await page.getByLabel("Sort order: Contacts").selectOption("By name");
   await page.getByRole("list", { name: "Contacts" }).locator("> :first-child", { hasText: "Contact 38" }).waitFor();
   await assertFits(page);
   await page.setViewportSize(DESK);
@@ -75,35 +75,35 @@ test("a list of several pages is sorted as a whole, by the keyboard", async () =
 
 test("a domain gets its look, and the webmail begins with it", async () => {
   await go(page, "Appearance");
-  await page.getByLabel("For", { exact: true }).selectOption({ index: 1 });
+  await page.getByLabel("Applies to", { exact: true }).selectOption({ index: 1 });
   await page.getByLabel("Host names").waitFor();
   await page.getByLabel("Name", { exact: true }).fill("Example Mail");
-  await page.getByRole("textbox", { name: "Colour" }).fill("#ffcc00");
+  await page.getByRole("textbox", { name: "Colour", exact: true }).fill("#ffcc00");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByRole("alert").filter({ hasText: "4.5:1 is needed" }).first().waitFor();
-  await page.getByRole("textbox", { name: "Colour" }).fill("#0b6b3a");
+  await page.getByRole("textbox", { name: "Colour", exact: true }).fill("#0b6b3a");
   await page.getByLabel("Logo", { exact: true }).setInputFiles({ name: "logo.svg", mimeType: "image/svg+xml", buffer: Buffer.from(LOGO) });
   await page.getByRole("button", { name: "Add a link" }).click();
   await page.getByLabel("Label of link 1").fill("Help desk");
   await page.getByLabel("Address of link 1").fill("tel:+49301234");
-  await page.getByLabel("Let rules pass mail on").selectOption("No");
-  await page.getByLabel("Attach files up to", { exact: true }).fill("20");
+  await page.getByLabel("Forward to external addresses").selectOption("No");
+  await page.getByLabel("Maximum attachment size", { exact: true }).fill("20");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Saved.").waitFor();
   const preview = page.getByRole("region", { name: "Preview" });
   await preview.getByText("Example Mail").waitFor();
-  assert.equal(await preview.getByAltText("The logo").evaluate((image) => image.decode().then(() => image.naturalWidth)), 40);
+  assert.equal(await preview.getByAltText("Logo").evaluate((image) => image.decode().then(() => image.naturalWidth)), 40);
   await assertAccessible(page);
   await page.evaluate(() => scrollTo(0, 0));
   await shot(page, "webmail-appearance");
   await page.setViewportSize(PHONE);
   await page.reload();
-  await page.getByLabel("For", { exact: true }).selectOption({ index: 1 });
+  await page.getByLabel("Applies to", { exact: true }).selectOption({ index: 1 });
   await page.getByLabel("Address of link 1").waitFor();
   await assertFits(page);
   await page.setViewportSize(DESK);
 
-  const link = await page.getByRole("link", { name: "Open your mail" }).evaluate((one) => one.href);
+  const link = await page.getByRole("link", { name: "Open webmail" }).evaluate((one) => one.href);
   const html = await (await tab.context.request.get(link)).text();
   const written = await page.evaluate((html) => new DOMParser().parseFromString(html, "text/html").querySelector('meta[name="posthouse"]').content, html);
   const { name, colour, links, allow, maxAttachmentBytes } = JSON.parse(written).appearance;

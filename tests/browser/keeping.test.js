@@ -77,25 +77,25 @@ test("an administrator recovers for a user, and sets rules after a preview", asy
   await page.setViewportSize(DESK);
   await page.goto(`${URL}/admin/users`);
   await page.getByRole("row", { name: "anna@example.test" }).getByRole("button").click();
-  await page.getByRole("tab", { name: "Deleted items" }).click();
+  await page.getByRole("tab", { name: "Recoverable items" }).click();
   await page.getByLabel(`Select ${HOSTILE}`).check();
   await shot(page, "user-bin");
   await button("Recover selected").click();
   await page.getByText("1 item was recovered to Trash.").waitFor();
   await button("Cancel").click();
 
-  await go(page, "Bin and clean-out");
-  await page.getByLabel("Days for which deleted items").fill("60");
+  await go(page, "Retention");
+  await page.getByLabel("Keep recoverable items for").fill("60");
   await page.getByLabel("All other folders").fill("7");
   await button("Preview and save").click();
   await page.getByRole("alert").getByText(/at least 30 days/).waitFor();
   await page.getByLabel("All other folders").fill("");
   await page.getByLabel("Trash", { exact: true }).fill("14");
   await button("Preview and save").click();
-  await page.getByText("No message is old enough to go now. What is deleted can be recovered for 60 days.").waitFor();
+  await page.getByText("No messages would be deleted now. Deleted items can be recovered for 60 days.").waitFor();
   assert.equal((await api(admin, "GET", "/keeping")).body.set.trash, null);
-  await button("Save the rules").click();
-  await page.getByText("The rules are saved.").waitFor();
+  await button("Save policy").click();
+  await page.getByText("The retention policy has been saved.").waitFor();
   const { bin, trash } = (await api(admin, "GET", "/session/keeping")).body;
   assert.deepEqual([bin, trash], [60, 14]);
   await assertAccessible(page);
@@ -107,16 +107,16 @@ test("a kept mailbox is read, named by aliases, and has a user again", async () 
   const anna = await idOf("anna");
   await api(admin, "POST", "/aliases", { name: "sales", targets: ["anna", "bob"] });
   assert.equal((await api(admin, "DELETE", `/users/${anna}`)).status, 204);
-  await go(page, "Check an address");
+  await go(page, "Address lookup");
   await page.getByLabel("Address", { exact: true }).fill("sales@example.test");
-  await button("Check").click();
+  await button("Look up").click();
   await page.getByText("anna@example.test: this user was removed").waitFor();
   await go(page, "Aliases");
-  await page.getByRole("row", { name: /sales@example.test.*names a removed user/ }).waitFor();
+  await page.getByRole("row", { name: /sales@example.test.*delivers to a deleted user/ }).waitFor();
 
-  await go(page, "Kept mailboxes");
+  await go(page, "Retained mailboxes");
   await page.getByRole("row", { name: /anna@example.test.*4 items/ }).getByRole("button").click();
-  await page.getByRole("tab", { name: "Read" }).click();
+  await page.getByRole("tab", { name: "View messages" }).click();
   await button("Offer for paper").click();
   await page.getByText("Hello.").waitFor();
   await assertAccessible(page);
@@ -124,9 +124,9 @@ test("a kept mailbox is read, named by aliases, and has a user again", async () 
   await page.getByRole("tab", { name: "Export" }).click();
   const link = await page.getByRole("link", { name: "Export as mbox" }).getAttribute("href");
   assert.ok((await (await admin.context.request.get(URL + link)).body()).includes("INBOX"), "the export has her folders");
-  await page.getByRole("tab", { name: "Make the user again" }).click();
-  await button("Make the user").click();
-  await page.getByText("No mailbox is kept").waitFor();
+  await page.getByRole("tab", { name: "Restore user" }).click();
+  await button("Restore user").click();
+  await page.getByText("There are no retained mailboxes").waitFor();
   assert.equal((await api(admin, "GET", `/users/${anna}`)).body.used_items, 4);
 });
 

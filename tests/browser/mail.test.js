@@ -15,12 +15,12 @@ after(async () => { await browser?.close(); });
 async function administrator(viewport = DESK) {
   const tab = await open(browser, URL, viewport);
   await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   return tab;
 }
 
 test("the pages about mail show what there is, on a desk and on a phone", async () => {
-  const pages = { records: "DNS records", messages: "Where is my message?", filter: "Junk and viruses", sending: "Sending", figures: "Figures", networks: "Networks and times", log: "Log" };
+  const pages = { records: "DNS records", messages: "Message tracking", filter: "Spam and antivirus", sending: "Outbound mail", figures: "Statistics", networks: "Networks and schedules", log: "Log" };
   const tab = await administrator();
   for (const [name, title] of Object.entries(pages)) {
     await go(tab.page, title);
@@ -39,7 +39,7 @@ test("the pages about mail show what there is, on a desk and on a phone", async 
 test("a missing DNS record is shown with what to enter", async () => {
   const tab = await administrator();
   await go(tab.page, "DNS records");
-  await tab.page.getByRole("button", { name: /^TXT _dmarc\./ }).click();
+  await tab.page.getByRole("button", { name: /^DMARC: TXT _dmarc\./ }).click();
   const dialog = tab.page.getByRole("dialog");
   await dialog.getByText("v=DMARC1; p=none").waitFor();
   await shot(tab.page, "mail-record");
@@ -48,7 +48,7 @@ test("a missing DNS record is shown with what to enter", async () => {
 
 test("an administrator decides about senders and writes a rule", async () => {
   const tab = await administrator();
-  await go(tab.page, "Junk and viruses");
+  await go(tab.page, "Spam and antivirus");
   await tab.page.getByLabel("Blocked senders").fill("spam.example\nnot a domain");
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByRole("alert").getByText("not a domain").waitFor();
@@ -67,7 +67,7 @@ test("an administrator decides about senders and writes a rule", async () => {
   await shot(tab.page, "mail-rule");
   await dialog.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByRole("button", { name: "<b>Offers</b>" }).click();
-  await tab.page.getByRole("dialog").getByRole("button", { name: "Remove", exact: true }).click();
+  await tab.page.getByRole("dialog").getByRole("button", { name: "Delete rule", exact: true }).click();
   await tab.page.getByText("There are no rules").waitFor();
   await tab.page.getByLabel("Blocked senders").fill("");
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();

@@ -22,7 +22,7 @@ test("people are found, rehearsed, copied and switched", async () => {
   const row = (name, ...texts) => texts.reduce((found, hasText) => found.filter({ hasText }), page.getByRole("row").filter({ hasText: `${name}@example.test` }));
   const openPerson = (name) => row(name).getByText(`${name}@example.test`).click();
   await signOn(page, `${url}/admin`, "admin", password);
-  await go(page, "Moving here");
+  await go(page, "Migration");
 
   await press("New move");
   await dialog.getByLabel("Where from").selectOption("Gmail");

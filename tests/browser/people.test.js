@@ -16,7 +16,7 @@ after(async () => { await browser?.close(); });
 async function administrator(path, title, viewport = DESK) {
   const tab = await open(browser, URL, viewport);
   await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await tab.page.goto(`${URL}${path}`);
   await tab.page.getByRole("heading", { name: title, level: 1 }).waitFor();
   return tab;
@@ -76,11 +76,11 @@ test("users are made from a table with a template, after a look, and their new p
   await page.getByRole("button", { name: "Add a template" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("textbox", { name: "Name" }).fill("staff");
-  await dialog.getByLabel("Further addresses").fill("{nothing}");
-  await dialog.getByLabel("Largest mailbox in MB").fill("500");
+  await dialog.getByLabel("Additional addresses").fill("{nothing}");
+  await dialog.getByLabel("Mailbox quota (MB)").fill("500");
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.getByRole("alert").waitFor();
-  await dialog.getByLabel("Further addresses").fill("{name}.staff");
+  await dialog.getByLabel("Additional addresses").fill("{name}.staff");
   await chooseGroup(page, dialog, "Groups", "team");
   await shot(page, "template");
   await dialog.getByRole("button", { name: "Save" }).click();
@@ -91,7 +91,7 @@ test("users are made from a table with a template, after a look, and their new p
   await page.getByRole("link", { name: "Import" }).click();
   await page.getByRole("heading", { name: "Import users", level: 1 }).waitFor();
   await shot(page, "import-begin");
-  await page.getByLabel("Table of users").setInputFiles({ name: "staff.csv", mimeType: "text/csv", buffer: Buffer.from(TABLE, "latin1") });
+  await page.getByLabel("User import file").setInputFiles({ name: "staff.csv", mimeType: "text/csv", buffer: Buffer.from(TABLE, "latin1") });
   await page.getByText("Shoe size").waitFor();
   await page.getByRole("combobox", { name: "Template" }).click();
   await page.getByRole("option", { name: "staff" }).click();
@@ -99,14 +99,14 @@ test("users are made from a table with a template, after a look, and their new p
   await line("Emil Zoë").getByText("new", { exact: true }).waitFor();
   await line("Emil Again").getByText(/twice/).waitFor();
   await line("Fritz Fox").getByText(/no local group nowhere/).waitFor();
-  await line("Anna Once More").getByText("there already").waitFor();
+  await line("Anna Once More").getByText("already present", { exact: true }).waitFor();
   await shot(page, "import-look");
-  await page.getByRole("button", { name: "Make 2 users" }).click();
-  await page.getByText("2 users were made").waitFor();
-  await page.getByText("2 of 2 lines are done").waitFor();
+  await page.getByRole("button", { name: "Create 2 users" }).click();
+  await page.getByText("2 users were created").waitFor();
+  await page.getByText("2 of 2 lines processed").waitFor();
   await shot(page, "import-done");
   const saving = page.waitForEvent("download");
-  await page.getByRole("button", { name: "Save names and passwords (1)" }).click();
+  await page.getByRole("button", { name: "Download names and passwords (1)" }).click();
   const saved = readFileSync(await (await saving).path(), "utf8");
   const [, password] = /^Name;Password\nemil;([A-Za-z0-9-]{23})\n$/.exec(saved) ?? [];
   assert.ok(password, saved);
@@ -115,7 +115,7 @@ test("users are made from a table with a template, after a look, and their new p
 
   const emil = await open(browser, URL);
   await signOn(emil.page, URL, "emil.staff", password);
-  await emil.page.getByText("You are signed on as").waitFor();
+  await emil.page.getByText("You are signed in as").waitFor();
   await finish(emil);
   await finish(tab);
 });
@@ -150,8 +150,8 @@ test("these pages fit a telephone", async () => {
     await shot(page, `phone${path.replace("/", "-")}`);
   }
   await page.goto(`${URL}/import`);
-  await page.getByLabel("Table of users").setInputFiles({ name: "staff.csv", mimeType: "text/csv", buffer: Buffer.from(TABLE) });
-  await page.getByRole("list", { name: "Lines of the table" }).getByText("Fritz Fox").waitFor();
+  await page.getByLabel("User import file").setInputFiles({ name: "staff.csv", mimeType: "text/csv", buffer: Buffer.from(TABLE) });
+  await page.getByRole("list", { name: "Lines of the import file" }).getByText("Fritz Fox").waitFor();
   await assertFits(page);
   await shot(page, "phone-import-look");
   await page.goto(`${URL}/access`);

@@ -18,7 +18,7 @@ after(async () => { await browser?.close(); });
 async function administrator(viewport = DESK) {
   const tab = await open(browser, URL, viewport);
   await signOn(tab.page, URL, "admin", PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await tab.page.goto(`${URL}/resources`);
   await tab.page.getByRole("heading", { name: TITLE, level: 1 }).waitFor();
   await loaded(tab.page);
@@ -31,10 +31,10 @@ test("who looks after a room is said on its page, and can be nobody again", asyn
   const dialog = page.getByRole("dialog");
   const row = page.getByRole("row", { name: new RegExp(`^${ROOM}`) });
   const openRoom = () => row.getByRole("button").click();
-  await row.getByText("Nobody").waitFor();
+  await row.getByText("None", { exact: true }).waitFor();
   await openRoom();
   for (const name of ["anna", "team"]) {
-    await dialog.getByLabel("Add somebody who looks after it").fill(name);
+    await dialog.getByLabel("Add a booking delegate").fill(name);
     await page.getByRole("option").first().click();
   }
   await shot(page, "room");
@@ -46,7 +46,7 @@ test("who looks after a room is said on its page, and can be nobody again", asyn
   await openRoom();
   for (const name of ["anna", "team"]) await dialog.getByRole("button", { name: new RegExp(`^Remove ${name}`, "i") }).click();
   await dialog.getByRole("button", { name: "Save" }).click();
-  await row.getByText("Nobody").waitFor();
+  await row.getByText("None", { exact: true }).waitFor();
   await finish(tab);
 });
 
@@ -56,23 +56,23 @@ test("a room is made, changed and removed", async () => {
   const dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Add a room or equipment" }).click();
   await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("pine");
-  await dialog.getByLabel("Further addresses").fill("pine");
-  await dialog.getByLabel("Seats").fill("8");
-  await dialog.getByLabel("Place").fill("2nd floor");
-  await dialog.getByLabel("Add somebody who looks after it").fill("anna");
+  await dialog.getByLabel("Additional addresses").fill("pine");
+  await dialog.getByLabel("Capacity").fill("8");
+  await dialog.getByLabel("Location").fill("2nd floor");
+  await dialog.getByLabel("Add a booking delegate").fill("anna");
   await page.getByRole("option").first().click();
   await shot(page, "room-new");
   await dialog.getByRole("button", { name: "Save" }).click();
   const row = page.getByRole("row", { name: /^pine/ });
   await row.getByText("Room for 8").waitFor();
   await row.getByRole("button").click();
-  await dialog.getByRole("combobox", { name: "Kind" }).click();
+  await dialog.getByRole("combobox", { name: "Type" }).click();
   await page.getByRole("option", { name: "Equipment" }).click();
   await dialog.getByRole("button", { name: "Save" }).click();
   await row.getByText("Equipment").waitFor();
   await row.getByRole("button").click();
-  await dialog.getByRole("button", { name: "Remove", exact: true }).click();
-  await page.getByRole("dialog", { name: "Remove pine?" }).getByRole("button", { name: "Remove" }).click();
+  await dialog.getByRole("button", { name: "Delete resource", exact: true }).click();
+  await page.getByRole("dialog", { name: "Delete resource pine?" }).getByRole("button", { name: "Delete resource" }).click();
   await row.waitFor({ state: "hidden" });
   await finish(tab);
 });
@@ -88,15 +88,15 @@ test("the users of a directory are taken once, after a look", async () => {
   await dialog.getByLabel("Its password").fill("wrong");
   await dialog.getByLabel("Domain controllers").fill(DIRECTORY.controller);
   await dialog.getByLabel("Certificate authority").fill(DIRECTORY.ca);
-  await dialog.getByRole("button", { name: "Read it" }).click();
+  await dialog.getByRole("button", { name: "Read directory" }).click();
   await dialog.getByRole("alert").waitFor();
   await shot(page, "import-directory");
   await dialog.getByLabel("Its password").fill(DIRECTORY.password);
-  await dialog.getByRole("button", { name: "Read it" }).click();
+  await dialog.getByRole("button", { name: "Read directory" }).click();
   await page.getByRole("row", { name: /^dora/ }).getByText("new", { exact: true }).waitFor();
   await page.getByRole("switch", { name: /^Generate passwords/ }).click();
-  await page.getByRole("button", { name: "Make 1 user" }).click();
-  await page.getByText("1 user was made").waitFor();
+  await page.getByRole("button", { name: "Create 1 user" }).click();
+  await page.getByText("1 user was created").waitFor();
   await finish(tab);
 });
 
@@ -106,7 +106,7 @@ test("the page fits a telephone", async () => {
   await assertFits(page);
   await shot(page, "phone-rooms");
   await page.getByRole("list", { name: TITLE }).getByRole("button").first().click();
-  await page.getByRole("dialog").getByLabel("Add somebody who looks after it").waitFor();
+  await page.getByRole("dialog").getByLabel("Add a booking delegate").waitFor();
   await assertFits(page);
   await shot(page, "phone-room");
   assert.match(await page.title(), new RegExp(`^${TITLE}`));

@@ -68,7 +68,7 @@ test("a new domain joins a directory by its name, an administrator and the passw
 
   const admin = await open(browser, url, DESK);
   await signOn(admin.page, url, "admin", PASSWORD);
-  await go(admin.page, "Membership");
+  await go(admin.page, "Active Directory join");
   await admin.page.getByRole("heading", { name: DOMAIN }).waitFor();
   await admin.page.getByText("POSTHOUSE$", { exact: true }).waitFor();
   await shot(admin.page, "setup-directory-4-membership");

@@ -49,7 +49,7 @@ test("a fresh node joins by the code of an invitation", async () => {
 
   const second = await open(browser, url, DESK);
   await signOn(second.page, url, NAME, need("POSTHOUSE_PASSWORD"));
-  await second.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await second.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await go(second.page, "Cluster");
   const rows = second.page.getByRole("table", { name: "Nodes" }).getByRole("row").filter({ hasText: "active" });
   await rows.nth(1).waitFor({ timeout: 60_000 });

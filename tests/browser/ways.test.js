@@ -21,7 +21,7 @@ after(async () => { await browser?.close(); });
 async function administrator(path, title, viewport = DESK) {
   const tab = await open(browser, URL, viewport);
   await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await tab.page.goto(`${URL}${path}`);
   await tab.page.getByRole("heading", { name: title, level: 1 }).waitFor();
   return tab;
@@ -121,7 +121,7 @@ test("certificates of a trusted authority sign on, and so do those that are regi
 
   await page.goto(`${URL}/users`);
   await page.getByRole("button", { name: "Bob Example" }).click();
-  await dialog.getByRole("tab", { name: "Sign-on" }).click();
+  await dialog.getByRole("tab", { name: "Sign-in" }).click();
   await dialog.getByRole("button", { name: "Add a certificate" }).click();
   const adding = page.getByRole("dialog", { name: "Add a certificate" });
   await adding.locator("input[type=file]").setInputFiles(file("bob.pem"));
@@ -153,7 +153,7 @@ test("users register a certificate for themselves, with their password, and take
   const tab = await open(browser, URL);
   const { page } = tab;
   await signOn(page, URL, "chen", PASSWORD);
-  await page.getByText("You are signed on as").waitFor();
+  await page.getByText("You are signed in as").waitFor();
   await page.goto(`${URL}/account`);
   await page.getByRole("heading", { name: "Certificates" }).waitFor();
   await page.getByRole("button", { name: "Add a certificate" }).click();

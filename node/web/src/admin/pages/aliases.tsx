@@ -18,7 +18,7 @@ export function AliasesPage() {
   return (
     <AccountsPage<Alias>
       title="Aliases"
-      about="Other names for mail addresses. * stands for any characters, ? for one; an exact name comes before a pattern."
+      about="An alias delivers mail to one or more other addresses. The wildcard * matches any characters and ? matches one. An exact name takes precedence over a pattern."
       kind="aliases"
       add="Add an alias"
       load={(query) => api("get", "/aliases", { query })}
@@ -33,7 +33,7 @@ export function AliasesPage() {
 }
 
 function Targets({ alias: { targets, dead_targets: dead } }: { alias: Alias }) {
-  const warning = dead.some((one) => one.removed) ? "names a removed user" : "names an address that nobody has";
+  const warning = dead.some((one) => one.removed) ? "delivers to a deleted user" : "delivers to an unknown address";
   return <>{targets.join(", ")} {dead.length > 0 && <Badge color="gray" variant="light" tt="none">{warning}</Badge>}</>;
 }
 
@@ -62,13 +62,13 @@ function AliasEditor({ before, close }: { before?: Alias; close: () => void }) {
     <Editor title={before ? before.mail : "Add an alias"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton what={before.mail} consequence="Mail for this name is then refused, unless another alias matches." onRemoved={close}
+        <RemoveButton label="Delete alias" what={before.mail} consequence="Mail to this address will be rejected, unless another alias matches it." onRemoved={close}
           remove={() => api("delete", "/aliases/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
         <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Alias"
-          nameHelp="The part before the @. A single * catches everything that nobody else has." withDisplayName={false} />
-        <Textarea label="Delivers to" description="One in each line: names in the same domain, or full addresses anywhere." required
+          nameHelp="The part before the @. Enter * for a catch-all alias." withDisplayName={false} />
+        <Textarea label="Delivers to" description="One per line: a name in the same domain, or a full internal or external address." required
           value={targets} readOnly={readOnly} autosize minRows={2} onChange={(e) => setTargets(e.currentTarget.value)}
           error={fieldError(save.error, "targets")} autoCapitalize="none" spellCheck={false} />
         {before && <DeadTargets targets={before.dead_targets} />}

@@ -15,12 +15,12 @@ export function CheckPage() {
     check.mutate();
   };
   return (
-    <Page title="Check an address" about="Says where mail for an address goes, and why: users, groups, aliases, patterns.">
+    <Page title="Address lookup" about="Find out where mail for an address is delivered, and through which users, groups, aliases and patterns.">
       <form onSubmit={submit}>
         <Group align="flex-end">
           <TextInput label="Address" value={address} onChange={(e) => setAddress(e.currentTarget.value)} required withAsterisk={false}
             flex={1} miw={180} maw={420} autoCapitalize="none" spellCheck={false} />
-          <Button type="submit" loading={check.isPending}>Check</Button>
+          <Button type="submit" loading={check.isPending}>Look up</Button>
         </Group>
       </form>
       <ProblemAlert error={check.error} />
@@ -33,25 +33,25 @@ function Outcome({ found }: { found: Schemas["ResolutionView"] }) {
   const [color, title] = found.accepted
     ? ["green", "Mail for this address is accepted."]
     : found.local_domain
-      ? ["red", "Nobody has this address: mail for it is refused."]
-      : ["blue", "The domain of this address is not ours: mail for it is sent out."];
+      ? ["red", "This address does not exist. Mail for it is rejected."]
+      : ["blue", "This address is in an external domain. Mail for it is sent to another server."];
   return (
     <Stack role="status">
       <Alert color={color} variant="light" title={title}>{found.limit}</Alert>
       <DeadTargets targets={found.removed_users} />
       {found.targets.length > 0 && (
         <Paper withBorder p="md">
-          <Title order={2} size="h5" mb="xs">It goes to</Title>
+          <Title order={2} size="h5" mb="xs">Final recipients</Title>
           <List>
             {found.targets.map((target) => (
-              <List.Item key={target.address}>{target.address} {!target.user && <Text span c="dimmed">(elsewhere)</Text>}</List.Item>
+              <List.Item key={target.address}>{target.address} {!target.user && <Text span c="dimmed">(external)</Text>}</List.Item>
             ))}
           </List>
         </Paper>
       )}
       {found.steps.length > 0 && (
         <Paper withBorder p="md">
-          <Title order={2} size="h5" mb="md">How that came about</Title>
+          <Title order={2} size="h5" mb="md">Resolution steps</Title>
           <Timeline active={found.steps.length} bulletSize={14} lineWidth={2}>
             {found.steps.map((step, index) => (
               <Timeline.Item key={`${index}-${step.address}`} title={<span className="wrap">{step.address}</span>}>

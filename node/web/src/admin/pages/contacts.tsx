@@ -16,14 +16,14 @@ export function ContactsPage() {
   return (
     <AccountsPage<Contact>
       title="Contacts"
-      about="People without a mailbox here whom the company’s address book shows."
+      about="Contacts appear in the global address list but have no mailbox on this server."
       kind="contacts"
       add="Add a contact"
       load={(query) => api("get", "/contacts", { query })}
       columns={[
         { title: "Name", cell: (contact) => contact.display_name || contact.name, by: "display_name" },
         { title: "Address", cell: (contact) => contact.mail || "—", by: "mail" },
-        { title: "Telephone", cell: (contact) => contact.person.phone || contact.person.mobile || "—", by: "phone" },
+        { title: "Phone", cell: (contact) => contact.person.phone || contact.person.mobile || "—", by: "phone" },
         { title: "Company", cell: (contact) => contact.person.company || "—", by: "company" },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}
@@ -56,12 +56,12 @@ function ContactEditor({ before, close }: { before?: Contact; close: () => void 
     <Editor title={before ? before.display_name || before.name : "Add a contact"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.mapped && (
-        <RemoveButton what={before.display_name || before.name} consequence="The address book no longer shows this person." onRemoved={close}
+        <RemoveButton label="Delete contact" what={before.display_name || before.name} consequence="The contact will no longer appear in the global address list." onRemoved={close}
           remove={() => api("delete", "/contacts/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
         <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Short name"
-          nameHelp="Unique in the domain." withAddresses="The address where this person gets mail." />
+          nameHelp="The short name must be unique in the domain." withAddresses="Enter the contact’s email address." />
         <PersonFields person={person} set={setPerson} readOnly={readOnly || Boolean(before?.mapped)} error={save.error} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>

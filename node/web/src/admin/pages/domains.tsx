@@ -23,7 +23,7 @@ export function DomainsPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ domain?: Domain } | null>(null);
   return (
-    <Page title="Domains" about="The mail domains of this cluster. Names without a domain belong to the primary one."
+    <Page title="Domains" about="The cluster accepts mail for these domains. A username without a domain belongs to the primary domain."
       actions={rights.full && <Button onClick={() => setOpened({})}>Add a domain</Button>}>
       <Loaded query={domains}>
         {(found) => (
@@ -31,7 +31,7 @@ export function DomainsPage() {
             columns={[
               { title: "Domain", cell: (domain) => domain.name, by: true },
               { title: "Role", cell: (domain) => (domain.primary ? <Badge variant="light">primary</Badge> : "—") },
-              { title: "Other names", cell: (domain) => domain.aliases.join(", ") || "—", by: true },
+              { title: "Domain aliases", cell: (domain) => domain.aliases.join(", ") || "—", by: true },
               { title: "Accounts", cell: (domain) => domain.accounts, by: true },
             ]} />
         )}
@@ -62,14 +62,14 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
     <Editor title={before?.name ?? "Add a domain"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.primary && (
-        <RemoveButton what={before.name} consequence="Only a domain without accounts can be removed." onRemoved={close}
+        <RemoveButton label="Delete domain" what={before.name} consequence="A domain can be deleted only if it has no accounts." onRemoved={close}
           remove={() => api("delete", "/domains/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <TextInput label="Domain" description={before ? "After a change the old name keeps working for mail." : "Such as example.com"} value={name}
+        <TextInput label="Domain" description={before ? "If you rename the domain, the old name still receives mail." : "For example, example.com"} value={name}
           readOnly={readOnly} required onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")}
           autoCapitalize="none" spellCheck={false} data-autofocus />
-        <Textarea label="Other names for the same domain" description="One in each line" value={aliases} readOnly={readOnly} autosize minRows={2}
+        <Textarea label="Domain aliases" description="One per line" value={aliases} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => setAliases(e.currentTarget.value)} error={fieldError(save.error, "aliases")} autoCapitalize="none" spellCheck={false} />
         <TextInput label="Description" value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)} />
         <Group>
@@ -78,14 +78,14 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
         </Group>
         {before && <LeaverMail of={{ domain: before.id }} readOnly={readOnly} />}
         {before && (
-          <Senders of={before.id} readOnly={readOnly} text="For mail to this domain. These lists count before those for everybody."
+          <Senders of={before.id} readOnly={readOnly} text="These lists apply to mail for this domain and take precedence over the global lists."
             load={() => api("get", "/domains/{id}/senders", { at: { id: before.id } })} save={(body) => api("put", "/domains/{id}/senders", { at: { id: before.id }, body })} />
         )}
         {before && (
-          <ScriptForm of={before.id} label="Script for the mail of its users" readOnly={readOnly} load={() => api("get", "/domains/{id}/script", { at: { id: before.id } })}
+          <ScriptForm of={before.id} label="Sieve script for this domain" readOnly={readOnly} load={() => api("get", "/domains/{id}/script", { at: { id: before.id } })}
             save={(body) => api("put", "/domains/{id}/script", { at: { id: before.id }, body })} />
         )}
-        {before && !readOnly && <MoveOut of={`/domains/${before.id}`} title="Export" text="Mail, calendars and contacts of all its mailboxes in one ZIP file. The audit log says who took it." />}
+        {before && !readOnly && <MoveOut of={`/domains/${before.id}`} title="Export" text="Download the mail, calendars and contacts of all mailboxes in this domain as one ZIP file. The export is recorded in the audit log." />}
       </Stack>
     </Editor>
   );

@@ -11,12 +11,12 @@ import { Sortable } from "../parts/sortable";
 type Count = Schemas["MailCount"];
 
 const KINDS: [string, string][] = [
-  ["accepted", "Accepted"], ["sent", "Sent to others"], ["junk", "Into Junk"], ["refused", "Refused"], ["postponed", "Told to try again"], ["failed", "Given up"],
+  ["accepted", "Accepted"], ["sent", "Sent to other servers"], ["junk", "Delivered to Junk"], ["refused", "Rejected"], ["postponed", "Temporarily rejected"], ["failed", "Delivery failed"],
 ];
 const CAUSES: Record<string, string> = {
-  rating: "The sum of the rules", policy: "Not from the domain that it shows", list: "A list of senders", rule: "A rule of yours", attachment: "An attachment",
-  virus: "A virus", trap: "Written to a trap", recipient: "No such recipient", relaying: "For a domain of others", size: "Too large", full: "Mailbox full",
-  unchecked: "It could not be checked", limit: "A limit", rights: "The sender may not", storage: "Storage", other: "Other",
+  rating: "Spam score", policy: "DMARC failure", list: "Sender list", rule: "Mail flow rule", attachment: "Attachment",
+  virus: "Virus", trap: "Spam trap", recipient: "Unknown recipient", relaying: "Relaying denied", size: "Too large", full: "Mailbox full",
+  unchecked: "Could not be checked", limit: "Limit exceeded", rights: "Sender not permitted", storage: "Storage", other: "Other",
 };
 const DAY = 86_400_000;
 
@@ -24,10 +24,10 @@ export function FiguresPage() {
   const [days, setDays] = useState("30");
   const counts = useQuery({ queryKey: ["mail-counts", days], queryFn: () => api("get", "/messages/counts", { query: { days: Number(days) } }) });
   return (
-    <Page title="Figures" about="How much mail came, went, was refused and was spam, on all nodes."
-      actions={<Select aria-label="Days" w={140} data={[{ value: "7", label: "7 days" }, { value: "30", label: "30 days" }, { value: "365", label: "A year" }]} value={days} onChange={(value) => setDays(value ?? "30")} allowDeselect={false} />}>
+    <Page title="Statistics" about="The charts show how many messages were received, sent, rejected and classified as spam on all nodes."
+      actions={<Select aria-label="Period" w={140} data={[{ value: "7", label: "7 days" }, { value: "30", label: "30 days" }, { value: "365", label: "1 year" }]} value={days} onChange={(value) => setDays(value ?? "30")} allowDeselect={false} />}>
       <Loaded query={counts}>
-        {({ items }) => items.length === 0 ? <Empty title="There was no mail yet" /> : (
+        {({ items }) => items.length === 0 ? <Empty title="There was no mail in this period" /> : (
           <SimpleGrid cols={{ base: 1, md: 2 }}>
             {KINDS.map(([what, title]) => <Chart key={what} title={title} days={Number(days)} counts={items.filter((one) => one.what === what)}
               causes={items.filter((one) => one.what?.startsWith(`${what}:`))} />)}
@@ -40,8 +40,8 @@ export function FiguresPage() {
 }
 
 const ABOUT: [string, string, string][] = [
-  ["senders", "Who sends in your name", "What other servers report of mail with an address of yours. Where much is not proven and the address is yours, a server of yours is missing in the DNS records; the rest is forged."],
-  ["encryption", "Encrypted connections to you", "What other servers report of their connections to yours."],
+  ["senders", "DMARC reports", "Other servers report on mail that uses your domains as the sender. If many messages from one of your own IP addresses fail, that server is missing from your DNS records. Other failures are forged mail."],
+  ["encryption", "TLS reports (TLS-RPT)", "Other servers report whether their TLS connections to your servers succeeded."],
 ];
 
 function Reports({ days }: { days: number }) {
@@ -57,13 +57,13 @@ function Reports({ days }: { days: number }) {
                 <Stack gap="xs">
                   <Title order={2} size="h5">{title}</Title>
                   <Text size="sm">{text}</Text>
-                  {rows.length === 0 ? <Text c="dimmed">No report has come yet.</Text> : (
+                  {rows.length === 0 ? <Text c="dimmed">No reports have been received yet.</Text> : (
                     <Sortable label={title} rows={rows.slice(0, 200)} rowKey={(row) => `${row.domain} ${row.source}`}
                       columns={[
-                        { title: about === "senders" ? "Sent from" : "Failure", cell: (row) => row.source || "none", by: true },
+                        { title: about === "senders" ? "Source IP address" : "Failure type", cell: (row) => row.source || "none", by: true },
                         { title: "Domain", cell: (row) => row.domain, by: true },
-                        { title: about === "senders" ? "Proven" : "Encrypted", cell: (row) => (row.right ?? 0).toLocaleString(), by: (row) => row.right ?? 0 },
-                        { title: "Not", cell: (row) => (row.wrong ?? 0).toLocaleString(), by: (row) => row.wrong ?? 0 },
+                        { title: about === "senders" ? "Passed" : "Successful", cell: (row) => (row.right ?? 0).toLocaleString(), by: (row) => row.right ?? 0 },
+                        { title: "Failed", cell: (row) => (row.wrong ?? 0).toLocaleString(), by: (row) => row.wrong ?? 0 },
                       ]} />
                   )}
                 </Stack>
@@ -95,14 +95,14 @@ function Chart({ title, days, counts: total, causes }: { title: string; days: nu
           <Title order={2} size="h5">{title}</Title>
           <Text className="number"><b>{sum.toLocaleString()}</b>{size > 0 && <Text span c="dimmed" size="sm"> {bytes(size)}</Text>}</Text>
         </Group>
-        <svg viewBox="0 0 100 30" preserveAspectRatio="none" width="100%" height={90} role="img" aria-label={`${title}: ${sum} in ${days} days, at most ${most} a day`}>
+        <svg viewBox="0 0 100 30" preserveAspectRatio="none" width="100%" height={90} role="img" aria-label={`${title}: ${sum} in ${days} days, peak of ${most} per day`}>
           {all.map((count, at) => (
             <rect key={at} x={at * width + width * 0.1} y={30 - (count / most) * 30} width={width * 0.8} height={(count / most) * 30} fill="var(--mantine-primary-color-filled)">
               <title>{`${new Date((today - days + 1 + at) * DAY).toLocaleDateString()}: ${count}`}</title>
             </rect>
           ))}
         </svg>
-        <Text size="sm" c="dimmed">At most {most.toLocaleString()} a day</Text>
+        <Text size="sm" c="dimmed">Peak: {most.toLocaleString()} per day</Text>
         {sums.size > 0 && (
           <Group gap="xs" role="group" aria-label={`${title}, by cause`}>
             {[...sums].sort((a, b) => b[1] - a[1]).map(([what, messages]) => (

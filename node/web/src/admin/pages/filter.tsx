@@ -15,24 +15,24 @@ import { useRights } from "../../shared/session";
 type Rule = Schemas["MailRule"];
 
 const DECISIONS = [
-  { value: "take", label: "Take it, whatever else is said of it" },
-  { value: "junk", label: "Put it into Junk" },
-  { value: "refuse", label: "Refuse it; the sender is told" },
-  { value: "rate", label: "Add points to its rating" },
+  { value: "take", label: "Accept regardless of spam score" },
+  { value: "junk", label: "Deliver to Junk" },
+  { value: "refuse", label: "Reject (the sender is notified)" },
+  { value: "rate", label: "Adjust the spam score" },
 ];
 
-const OF_FILES: Record<string, string> = { take: "Let the file through", rate: "Mark it, and add points to its rating" };
+const OF_FILES: Record<string, string> = { take: "Allow the attachment", rate: "Mark the message and adjust the spam score" };
 const decisions = (forFiles: boolean) => DECISIONS.map((one) => ({ ...one, label: (forFiles && OF_FILES[one.value]) || one.label }));
 
 export function FilterPage() {
   const readOnly = !useRights().full;
   return (
-    <Page title="Junk and viruses" about="Your lists and rules are above the rating, whose settings follow below them.">
+    <Page title="Spam and antivirus" about="Sender lists and mail flow rules take precedence over the spam score. The spam filter and antivirus settings are further down this page.">
       <Senders of="all" readOnly={readOnly} load={() => api("get", "/senders")} save={(body) => api("put", "/senders", { body })}
-        text="For everybody. Each domain and each user has lists of his own as well." />
+        text="These lists apply to all users. Each domain and each user also has separate lists." />
       <Rules readOnly={readOnly} />
       <Paper withBorder p="md">
-        <ScriptForm of="all" label="Script for everybody's mail" readOnly={readOnly} load={() => api("get", "/script")} save={(body) => api("put", "/script", { body })} />
+        <ScriptForm of="all" label="Global Sieve script" readOnly={readOnly} load={() => api("get", "/script")} save={(body) => api("put", "/script", { body })} />
       </Paper>
     </Page>
   );
@@ -53,10 +53,10 @@ function Rules({ readOnly }: { readOnly: boolean }) {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} size="h4">Rules for mail from outside</Title>
+          <Title order={2} size="h4">Mail flow rules</Title>
           {!readOnly && <Button variant="default" onClick={() => setOpened(-1)}>Add a rule</Button>}
         </Group>
-        <Text size="sm">The first rule that takes, refuses or puts into Junk ends the list. A rule that names an attachment decides about such files alone, in place of the setting; it can be for sent mail, too.</Text>
+        <Text size="sm">Rules apply to external mail, in order. Processing stops at the first rule that accepts, rejects or delivers to Junk. A rule with an attachment condition affects only the matching files and overrides the attachment settings for them. It can also be set to apply to outgoing mail.</Text>
         <Loaded query={rules}>
           {(found) => {
             const all = found.rules;
@@ -70,8 +70,8 @@ function Rules({ readOnly }: { readOnly: boolean }) {
                   <Listing label="Rules" rows={all.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
                     columns={[
                       { title: "Rule", cell: ({ rule }) => rule.name },
-                      { title: "If", cell: ({ rule }) => `${rule.sent ? "Sent from here: " : ""}${inWords(rule.conditions ?? [], rule.any ?? false)}` },
-                      { title: "Then", cell: ({ rule }) => <Then rule={rule} /> },
+                      { title: "Conditions", cell: ({ rule }) => `${rule.sent ? "Outgoing mail: " : ""}${inWords(rule.conditions ?? [], rule.any ?? false)}` },
+                      { title: "Action", cell: ({ rule }) => <Then rule={rule} /> },
                     ]} />
                 )}
                 {opened !== null && (
@@ -88,8 +88,8 @@ function Rules({ readOnly }: { readOnly: boolean }) {
 }
 
 function Then({ rule }: { rule: Rule }) {
-  if (rule.disabled) return <Badge variant="light" color="gray">off</Badge>;
-  if (rule.decision === "rate") return <>{((rule.points ?? 0) / 10).toFixed(1)} points</>;
+  if (rule.disabled) return <Badge variant="light" color="gray">disabled</Badge>;
+  if (rule.decision === "rate") return <>Adjust the spam score by {((rule.points ?? 0) / 10).toFixed(1)}</>;
   return <>{decisions((rule.conditions ?? []).some((one) => one.field === "attachment")).find((one) => one.value === rule.decision)?.label}</>;
 }
 
@@ -98,18 +98,18 @@ function RuleEditor(props: { before?: Rule; readOnly: boolean; busy: boolean; er
   const forFiles = (rule.conditions ?? []).some((one) => one.field === "attachment");
   return (
     <Editor title={props.before?.name ?? "Add a rule"} opened onClose={props.close} busy={props.busy} onSave={props.readOnly ? undefined : () => props.save({ ...rule, sent: forFiles && rule.sent })}
-      extra={props.before && !props.readOnly && <Button variant="default" color="red" onClick={() => props.save(null)}>Remove</Button>}>
+      extra={props.before && !props.readOnly && <Button variant="default" color="red" onClick={() => props.save(null)}>Delete rule</Button>}>
       <TextInput label="Name" required value={rule.name ?? ""} readOnly={props.readOnly} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
       <Conditions administrator conditions={rule.conditions ?? []} any={rule.any ?? false} readOnly={props.readOnly} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />
-      {forFiles && <Switch label="For mail that your users and devices send" description="Your people are then its sender, and what would go into Junk is marked." checked={rule.sent ?? false}
+      {forFiles && <Switch label="Apply to outgoing mail from your users and devices" description="Sender conditions then refer to your users, and mail is marked instead of being delivered to Junk." checked={rule.sent ?? false}
         disabled={props.readOnly} onChange={(e) => setRule({ ...rule, sent: e.currentTarget.checked })} />}
-      <Select label="What is done" data={decisions(forFiles)} value={rule.decision ?? "take"} allowDeselect={false} readOnly={props.readOnly}
+      <Select label="Action" data={decisions(forFiles)} value={rule.decision ?? "take"} allowDeselect={false} readOnly={props.readOnly}
         onChange={(value) => setRule({ ...rule, decision: (value ?? "take") as Rule["decision"] })} />
       {rule.decision === "rate" && (
-        <NumberInput label="Points" description="Less than 0 speaks for it. From 6 on a message goes into Junk." min={-100} max={100} decimalScale={1} value={(rule.points ?? 0) / 10} readOnly={props.readOnly}
+        <NumberInput label="Score adjustment" description="A negative value lowers the spam score. By default, a message with a score of 6 or more is delivered to Junk." min={-100} max={100} decimalScale={1} value={(rule.points ?? 0) / 10} readOnly={props.readOnly}
           onChange={(value) => setRule({ ...rule, points: Math.round(Number(value) * 10) })} />
       )}
-      <Switch label="In use" checked={!rule.disabled} disabled={props.readOnly} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
+      <Switch label="Enabled" checked={!rule.disabled} disabled={props.readOnly} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
       <ProblemAlert error={props.error} />
     </Editor>
   );

@@ -17,7 +17,7 @@ export function GroupsPage() {
   return (
     <AccountsPage<Schemas["GroupView"]>
       title="Groups"
-      about="One address for several people, and one place to give them rights. Groups may contain groups."
+      about="A group distributes mail to its members and can grant them rights. Groups can be nested."
       kind="groups"
       add="Add a group"
       load={(query) => api("get", "/groups", { query })}
@@ -25,8 +25,8 @@ export function GroupsPage() {
         { title: "Name", cell: (group) => group.name, by: "name" },
         { title: "Address", cell: (group) => group.mail || "—", by: "mail" },
         { title: "Members", cell: (group) => group.member_count, by: "members" },
-        { title: "Kind", cell: (group) => (group.mapped ? "Directory" : "Local"), by: "origin" },
-        { title: "Administers", cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)), by: "rights" },
+        { title: "Source", cell: (group) => (group.mapped ? "Directory" : "Local"), by: "origin" },
+        { title: "Admin role", cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)), by: "rights" },
       ]}
       editor={(opened, close) => (opened.id ? <Existing id={opened.id} close={close} /> : <GroupEditor close={close} />)}
     />
@@ -39,9 +39,9 @@ function Existing({ id, close }: { id: string; close: () => void }) {
 }
 
 const SENDERS = [
-  { value: "anyone", label: "Everybody, from outside too" },
-  { value: "inside", label: "Whoever signs on here" },
-  { value: "members", label: "Its members" },
+  { value: "anyone", label: "Anyone, including external senders" },
+  { value: "inside", label: "Authenticated users only" },
+  { value: "members", label: "Members only" },
 ];
 
 /** Who may write to a group. One of a directory can follow what that says. */
@@ -49,8 +49,8 @@ function sendersFor(before?: Detail) {
   if (!before?.mapped) {
     return SENDERS;
   }
-  const now = SENDERS.find((one) => one.value === before.senders)?.label ?? "Some people";
-  const there = before.senders_decided_here ? "What the directory says" : `What the directory says: ${now.toLowerCase()}`;
+  const now = SENDERS.find((one) => one.value === before.senders)?.label ?? "Specific senders";
+  const there = before.senders_decided_here ? "Use the directory’s setting" : `Use the directory’s setting: ${now.toLowerCase()}`;
   return [{ value: "directory", label: there }, ...SENDERS];
 }
 
@@ -79,22 +79,22 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
     <Editor title={before ? before.name : "Add a group"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.mapped && (
-        <RemoveButton what={before.name} consequence="Its members stay, and lose the rights that the group gave them." onRemoved={close}
+        <RemoveButton label="Delete group" what={before.name} consequence="The members are not deleted, but they lose the rights that this group grants." onRemoved={close}
           remove={() => api("delete", "/groups/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
         <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Name"
-          withAddresses="One in each line. Without an address the group gets no mail." />
+          withAddresses="One per line. A group without an address cannot receive mail." />
         <People title="Members" add="Add a member" none="No members" people={members} set={setMembers} readOnly={readOnly || Boolean(before?.mapped)}
           self={before?.id} />
-        {before && <Group><ExportButton group={before} label="Save the members as a table" /></Group>}
-        <Select label="Members may administer" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
+        {before && <Group><ExportButton group={before} label="Export members (CSV)" /></Group>}
+        <Select label="Admin role of members" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
-        <Select label="Who may write to it" data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}
+        <Select label="Allowed senders" data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setSenders((value ?? "anyone") as Schemas["Senders"])} />
-        <Switch label="Members have mail of their own domain only" description="They neither send to others nor get mail from them" checked={inside} disabled={readOnly}
+        <Switch label="Restrict members’ mail to their own domain" description="Members cannot send mail to other domains or receive mail from them." checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
-        <Switch label="Members may send mail as the group" description="With its addresses as sender" checked={sendAs} disabled={readOnly}
+        <Switch label="Grant members Send As permission" description="Members can use the group’s addresses as the sender." checked={sendAs} disabled={readOnly}
           onChange={(e) => setSendAs(e.currentTarget.checked)} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>

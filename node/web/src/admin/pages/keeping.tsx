@@ -17,8 +17,8 @@ export function KeepingPage() {
   const domains = useDomains().data ?? [];
   const [domain, setDomain] = useState("all");
   return (
-    <Page title="Bin and clean-out" about="How long deleted items can be recovered, and which mail is deleted by its age. A user's own rules, on the page of that user, count first; then those of the domain.">
-      <Select label="For" maw={420} value={domain} allowDeselect={false} onChange={(value) => value !== domain && confirmDiscard() && setDomain(value ?? "all")}
+    <Page title="Retention" about="A retention policy sets how long deleted items can be recovered and when old mail is deleted. A user's policy (under Accounts › Users) overrides the domain's, which overrides the policy for all domains.">
+      <Select label="Applies to" maw={420} value={domain} allowDeselect={false} onChange={(value) => value !== domain && confirmDiscard() && setDomain(value ?? "all")}
         data={[{ value: "all", label: "All domains" }, ...domains.map(({ id, name }) => ({ value: id, label: name }))]} />
       <Keeping at={domain === "all" ? "" : `/domains/${domain}`} readOnly={!rights.full} />
       {rights.read && <LastRun mayRun={rights.full} />}
@@ -34,10 +34,10 @@ function LastRun({ mayRun }: { mayRun: boolean }) {
     <>
       <Group>
         <Text size="sm" role="status">
-          {run.at ? `Last clean-out: ${when(run.at)}. Messages deleted: ${run.messages}; empty folders: ${run.folders}.` : "There was no clean-out in the last 30 days."}
-          {Boolean(run.failed) && ` Mailboxes left out: ${run.failed}; the log says why.`}
+          {run.at ? `Last retention run: ${when(run.at)}. Messages deleted: ${run.messages}; empty folders removed: ${run.folders}.` : "Retention policies have not run in the last 30 days."}
+          {Boolean(run.failed) && ` Mailboxes that could not be processed: ${run.failed}. See System › Log.`}
         </Text>
-        {mayRun && <Button variant="default" loading={begin.isPending || run.asked} onClick={() => begin.mutate()}>Clean out now</Button>}
+        {mayRun && <Button variant="default" loading={begin.isPending || run.asked} onClick={() => begin.mutate()}>Run now</Button>}
       </Group>
       <ProblemAlert error={begin.error} />
     </>

@@ -17,6 +17,10 @@ const COLORS: Record<string, string> = {
   sorted: "blue", discarded: "gray", corrected: "blue",
 };
 
+/** Display names of the event types whose API value is not the usual term. */
+const EVENT_LABELS: Record<string, string> = { refused: "rejected", postponed: "temporarily rejected", sorted: "filed by rule", corrected: "reclassified" };
+const eventLabel = (what?: string) => EVENT_LABELS[what ?? ""] ?? what ?? "";
+
 export function MessagesPage() {
   const [typed, setTyped] = useState("");
   const [search, setSearch] = useState("");
@@ -33,13 +37,13 @@ export function MessagesPage() {
     void messages.refetch();
   };
   return (
-    <Page title="Where is my message?" about="What became of each message within the last 30 days, on all nodes: refused ones, too.">
+    <Page title="Message tracking" about="Trace any message from the last 30 days across all nodes, including rejected messages.">
       <form onSubmit={find}>
         <Group align="flex-end">
-          <TextInput type="search" label="Address, domain, host or id" placeholder="anna@example.com or @example.com" value={typed} flex="1 1 16rem" maw={420}
+          <TextInput type="search" label="Address, domain, host or ID" placeholder="anna@example.com or @example.com" value={typed} flex="1 1 16rem" maw={420}
             onChange={(e) => setTyped(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
-          <Select label="What happened" placeholder="anything" clearable data={Object.keys(COLORS)} value={what} onChange={setWhat} w={160} />
-          <Checkbox label="Only spam" checked={junk} onChange={(e) => setJunk(e.currentTarget.checked)} mb={8} />
+          <Select label="Event" placeholder="any" clearable data={Object.keys(COLORS).map((value) => ({ value, label: eventLabel(value) }))} value={what} onChange={setWhat} w={160} />
+          <Checkbox label="Spam only" checked={junk} onChange={(e) => setJunk(e.currentTarget.checked)} mb={8} />
           <Button type="submit" loading={messages.isFetching}>Search</Button>
         </Group>
       </form>
@@ -49,18 +53,18 @@ export function MessagesPage() {
           return (
             <Stack>
               {found.silent.length > 0 && (
-                <Alert color="yellow" variant="light" title="Not all nodes answer">{found.silent.join(", ")} may know of more messages.</Alert>
+                <Alert color="yellow" variant="light" title="The results may be incomplete">These nodes did not respond: {found.silent.join(", ")}.</Alert>
               )}
               {groups.length === 0 ? (
-                <Empty title="There is none">A message that never reached this server is not here: ask the sender what his server says.</Empty>
+                <Empty title="No messages found">Messages that never reached this server are not listed. Ask the sender to check for a bounce or to look at the sending server’s log.</Empty>
               ) : (
                 <Sortable label="Messages" rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={setOpened}
                   columns={[
                     { title: "Subject", cell: (group) => group.find((one) => one.subject)?.subject || "(no subject)", by: true },
-                    { title: "From", cell: (group) => group[0]?.from || group[0]?.host || "a report", by: true },
+                    { title: "From", cell: (group) => group[0]?.from || group[0]?.host || "delivery report", by: true },
                     { title: "To", cell: (group) => people(group), by: true },
-                    { title: "When", cell: (group) => when(group[0]?.at ?? 0), by: (group) => group[0]?.at },
-                    { title: "Now", cell: (group) => <Outcome events={group} /> },
+                    { title: "Time", cell: (group) => when(group[0]?.at ?? 0), by: (group) => group[0]?.at },
+                    { title: "Status", cell: (group) => <Outcome events={group} /> },
                   ]} />
               )}
             </Stack>
@@ -88,7 +92,7 @@ function Outcome({ events }: { events: Event[] }) {
   const event = events.filter((one) => one.what !== "corrected").pop();
   if (!event) return null;
   const junk = ["accepted", "sorted", "delivered"].includes(event.what ?? "") && (last("sorted") ?? last("accepted"))?.junk;
-  return <Badge variant="light" color={junk ? "yellow" : COLORS[event.what ?? ""]}>{junk ? "in Junk" : event.what}</Badge>;
+  return <Badge variant="light" color={junk ? "yellow" : COLORS[event.what ?? ""]}>{junk ? "in Junk" : eventLabel(event.what)}</Badge>;
 }
 
 function MessageDialog({ events, close }: { events: Event[]; close: () => void }) {
@@ -99,10 +103,10 @@ function MessageDialog({ events, close }: { events: Event[]; close: () => void }
     <Editor title={first?.subject || "(no subject)"} opened onClose={close} keep>
       <Timeline active={events.length} bulletSize={14}>
         {events.map((event, at) => (
-          <Timeline.Item key={at} title={`${event.what}${event.junk ? ", into Junk" : ""}`} color={COLORS[event.what ?? ""]}>
+          <Timeline.Item key={at} title={`${eventLabel(event.what)}${event.junk ? " (Junk folder)" : ""}`} color={COLORS[event.what ?? ""]}>
             <Text size="sm" className="wrap">{event.text}</Text>
             <Text size="sm" c="dimmed" className="wrap">
-              {when(event.at ?? 0)} at {event.node}; from {event.from || "nobody (a report)"}{event.host && `, ${event.host}`}{event.user && `, signed on as ${event.user}`} to {(event.to ?? []).join(", ")}
+              {when(event.at ?? 0)} on {event.node}; from {event.from || "<> (delivery report)"}{event.host && `, ${event.host}`}{event.user && `, authenticated as ${event.user}`} to {(event.to ?? []).join(", ")}
               {event.size ? `; ${bytes(event.size)}` : ""}
             </Text>
           </Timeline.Item>
@@ -110,7 +114,7 @@ function MessageDialog({ events, close }: { events: Event[]; close: () => void }
       </Timeline>
       {judged && <Why event={judged} />}
       {judged && rights.full && !judged.user && !(judged.what === "refused" && ["virus", "attachment"].includes(judged.cause ?? "")) && <Wrong event={judged} />}
-      <Text size="sm" c="dimmed">Id in the logs: {first?.id}</Text>
+      <Text size="sm" c="dimmed">ID in the logs: {first?.id}</Text>
     </Editor>
   );
 }
@@ -120,12 +124,12 @@ function Why({ event }: { event: Event }) {
     <Stack gap="xs">
       <Text fw={600}>{event.by}</Text>
       <Table.ScrollContainer minWidth={300}>
-        <Table aria-label="Rules that held">
+        <Table aria-label="Matching spam rules">
           <Table.Tbody>
             {(event.because ?? []).map((reason) => (
               <Table.Tr key={reason.name}><Table.Td className="number" w={60}>{points(reason.points)}</Table.Td><Table.Td>{reason.text}</Table.Td></Table.Tr>
             ))}
-            <Table.Tr><Table.Td className="number" fw={700}>{points(event.points)}</Table.Td><Table.Td fw={700}>in all</Table.Td></Table.Tr>
+            <Table.Tr><Table.Td className="number" fw={700}>{points(event.points)}</Table.Td><Table.Td fw={700}>Total spam score</Table.Td></Table.Tr>
           </Table.Tbody>
         </Table>
       </Table.ScrollContainer>
@@ -155,12 +159,12 @@ function Wrong({ event }: { event: Event }) {
   return (
     <Stack gap="xs">
       <ProblemAlert error={learn.error ?? allow.error} />
-      {!done && <Group><Button variant="default" loading={learn.isPending} onClick={() => learn.mutate()}>This was wrong: it is {spam ? "spam" : "wanted"}</Button></Group>}
-      {done && <Alert color={done.problem ? "yellow" : "green"} variant="light" title={done.problem || `Its words are learnt as ${spam ? "spam" : "wanted"}.`} />}
-      {done && !spam && !done.author && <Text size="sm">Nothing proves who has written it, so no address can be allowed.</Text>}
+      {!done && <Group><Button variant="default" loading={learn.isPending} onClick={() => learn.mutate()}>Report as {spam ? "spam" : "not spam"}</Button></Group>}
+      {done && <Alert color={done.problem ? "yellow" : "green"} variant="light" title={done.problem || `The spam filter has been trained with this message as ${spam ? "spam" : "not spam"}.`} />}
+      {done && !spam && !done.author && <Text size="sm">The sender is not offered for the allow list, because it is not authenticated or an entry would not have changed the result.</Text>}
       {done?.author && (allow.isSuccess
-        ? <Alert color="green" variant="light" title={`Mail of ${done.author} is always taken from now on, if it is proven to come from there.`} />
-        : <Group><Button variant="default" loading={allow.isPending} onClick={() => allow.mutate(done)}>Always take mail of {done.author}</Button></Group>)}
+        ? <Alert color="green" variant="light" title={`${done.author} has been added to the allow list. The entry applies only to authenticated mail from that address.`} />
+        : <Group><Button variant="default" loading={allow.isPending} onClick={() => allow.mutate(done)}>Add {done.author} to the allow list</Button></Group>)}
     </Stack>
   );
 }

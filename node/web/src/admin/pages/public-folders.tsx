@@ -16,7 +16,7 @@ export function PublicFoldersPage() {
   const [chosen, setChosen] = useState<string | null>(null);
   const domain = chosen ?? domains[0]?.id;
   return (
-    <Page title="Public folders" about="Mail, calendars and contacts that belong to a domain. All its users read a new one, until you say otherwise."
+    <Page title="Public folders" about="Public folders hold mail, calendars and contacts that belong to a domain. By default, all users of the domain can read a new folder."
       actions={domains.length > 1 && (
         <Select aria-label="Domain" allowDeselect={false} value={domain} onChange={setChosen} data={domains.map((one) => ({ value: one.id, label: one.name }))} />
       )}>
@@ -38,8 +38,8 @@ function OfDomain({ id }: { id: string }) {
         </Stack>
       ) : (
         <>
-          <Empty title="This domain has no public folders">They lie in a mailbox of their own, which counts for nobody's quota.</Empty>
-          {rights.changeAccounts && <Group justify="center"><Button loading={begin.isPending} onClick={() => begin.mutate()}>Begin with public folders</Button></Group>}
+          <Empty title="This domain has no public folders">Public folders are stored in a separate mailbox that does not count towards any user's quota.</Empty>
+          {rights.changeAccounts && <Group justify="center"><Button loading={begin.isPending} onClick={() => begin.mutate()}>Enable public folders</Button></Group>}
           <ProblemAlert error={begin.error} />
         </>
       )}

@@ -20,19 +20,19 @@ export function QueuePage() {
   const retry = useMutation({ mutationFn: () => api("post", "/queue/retry"), onSuccess: () => queries.invalidateQueries() });
   const [opened, setOpened] = useState<Entry | null>(null);
   return (
-    <Page title="Queue" about="Messages that were accepted and still have somewhere to go. They are tried again by themselves."
+    <Page title="Queue" about="These messages have been accepted but not yet delivered to all recipients. Delivery is retried automatically."
       actions={rights.full && Boolean(queue.data?.length) && (
-        <Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>Try all now</Button>
+        <Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>Retry all now</Button>
       )}>
       <ProblemAlert error={retry.error} />
       <Loaded query={queue}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="The queue is empty">Every message has been delivered.</Empty>
+            <Empty title="The queue is empty">No messages are waiting for delivery.</Empty>
           ) : (
             <Sortable label="Queue" rows={found} rowKey={(entry) => entry.id} onOpen={setOpened}
               columns={[
-                { title: "From", cell: (entry) => entry.sender || "report of this node", by: true },
+                { title: "From", cell: (entry) => entry.sender || "delivery report", by: true },
                 { title: "To", cell: (entry) => summary(entry), by: true },
                 { title: "Accepted", cell: (entry) => when(entry.accepted), by: (entry) => entry.accepted },
                 { title: "Next attempt", cell: (entry) => when(entry.due), by: (entry) => entry.due },
@@ -64,8 +64,8 @@ function EntryDialog({ entry, close, full }: { entry: Entry; close: () => void; 
   return (
     <Editor title={`Message ${entry.id}`} opened onClose={close}
       extra={full && (
-        <RemoveButton what={`message ${entry.id}`} onRemoved={close} remove={() => api("delete", "/queue/{id}", { at: { id: entry.id } })}
-          consequence="The message is lost, and its sender is not told." />
+        <RemoveButton label="Delete message" what={`${entry.id} from the queue`} onRemoved={close} remove={() => api("delete", "/queue/{id}", { at: { id: entry.id } })}
+          consequence="The message will not be delivered, and its sender will not receive a bounce." />
       )}>
       <Stack>
         <Text>From {entry.sender || "this node"}, accepted {when(entry.accepted)}, {bytes(entry.size)}</Text>
@@ -78,7 +78,7 @@ function EntryDialog({ entry, close, full }: { entry: Entry; close: () => void; 
           ))}
         </List>
         <ProblemAlert error={retry.error} />
-        {full && <Group><Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>Try now</Button></Group>}
+        {full && <Group><Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>Retry now</Button></Group>}
       </Stack>
     </Editor>
   );

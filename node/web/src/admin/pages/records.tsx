@@ -13,17 +13,36 @@ import { Page } from "../../shared/parts/page";
 type DnsRecord = Schemas["DnsRecordView"];
 
 const STATES: Record<string, [string, string]> = {
-  right: ["green", "as it should be"],
+  right: ["green", "OK"],
   missing: ["red", "missing"],
-  wrong: ["red", "another one is there"],
-  unknown: ["gray", "no answer"],
+  wrong: ["red", "incorrect"],
+  unknown: ["gray", "no response"],
 };
+
+/** The mechanism that a record belongs to, by its type and name. The first match applies. */
+const MECHANISMS: [RegExp, string][] = [
+  [/^TXT .*\._domainkey\./, "DKIM"],
+  [/^TXT _dmarc\./, "DMARC"],
+  [/^TXT _smtp\._tls\./, "TLS-RPT"],
+  [/^(TXT _|CNAME )mta-sts\./, "MTA-STS"],
+  [/^TXT [^_]/, "SPF"],
+  [/^TLSA /, "DANE"],
+  [/^PTR /, "Reverse DNS"],
+  [/^(SRV |TXT _ca(l|rd)davs\.|CNAME autoconfig\.)/, "Autodiscovery"],
+];
+
+/** Returns a title such as "DMARC: TXT _dmarc.example.com". MX and address records are known by their type alone. */
+function recordTitle({ kind, name }: DnsRecord): string {
+  const record = `${kind} ${name}`;
+  const mechanism = MECHANISMS.find(([pattern]) => pattern.test(record))?.[1];
+  return mechanism ? `${mechanism}: ${record}` : record;
+}
 
 export function RecordsPage() {
   const domains = useDomains();
   const [chosen, setChosen] = useState<string | null>(null);
   return (
-    <Page title="DNS records" about="What the Internet has to know of a domain before mail arrives, and before others believe yours. You enter it where the domain is administered.">
+    <Page title="DNS records" about="A domain needs an MX record to receive mail, and SPF, DKIM and DMARC records so that other servers trust its mail. Create these records at the domain’s DNS provider.">
       <Loaded query={domains}>
         {(found) => {
           const domain = found.find((one) => one.id === chosen) ?? found.find((one) => one.primary) ?? found[0];
@@ -52,17 +71,17 @@ function Records({ id, domain }: { id: string; domain: string }) {
         return (
           <Stack>
             <Group justify="space-between">
-              <Text fw={600} role="status">{open === 0 ? "All that is needed is there." : `${open} of ${items.filter((one) => one.needed).length} that are needed are not right yet.`}</Text>
+              <Text fw={600} role="status">{open === 0 ? "All required records are correct." : `${open} of ${items.filter((one) => one.needed).length} required records need attention.`}</Text>
               <Group>
-                <Button variant="default" onClick={() => saveText(`${domain}.zone`, zone(items))}>Save as a zone file</Button>
-                <Button variant="default" loading={records.isFetching} onClick={() => records.refetch()}>Look again</Button>
+                <Button variant="default" onClick={() => saveText(`${domain}.zone`, zone(items))}>Download zone file</Button>
+                <Button variant="default" loading={records.isFetching} onClick={() => records.refetch()}>Check again</Button>
               </Group>
             </Group>
             <Listing label="DNS records" rows={items} rowKey={(one) => `${one.kind} ${one.name}`} onOpen={setOpened}
               columns={[
-                { title: "Record", cell: (one) => `${one.kind} ${one.name}` },
-                { title: "Now", cell: (one) => <State record={one} /> },
-                { title: "What it is for", cell: (one) => one.text },
+                { title: "Record", cell: recordTitle },
+                { title: "Status", cell: (one) => <State record={one} /> },
+                { title: "Description", cell: (one) => one.text },
               ]} />
             {opened && <RecordDialog record={opened} close={() => setOpened(null)} />}
           </Stack>
@@ -74,25 +93,25 @@ function Records({ id, domain }: { id: string; domain: string }) {
 
 function State({ record }: { record: DnsRecord }) {
   const [color, text] = STATES[record.state] ?? ["gray", record.state];
-  return <Badge variant="light" color={record.needed || record.state !== "missing" ? color : "yellow"}>{record.needed || record.state !== "missing" ? text : "missing, can wait"}</Badge>;
+  return <Badge variant="light" color={record.needed || record.state !== "missing" ? color : "yellow"}>{record.needed || record.state !== "missing" ? text : "missing (optional)"}</Badge>;
 }
 
 function RecordDialog({ record, close }: { record: DnsRecord; close: () => void }) {
   return (
-    <Editor title={`${record.kind} ${record.name}`} opened onClose={close}>
+    <Editor title={recordTitle(record)} opened onClose={close}>
       <Text>{record.text}</Text>
       {record.value ? (
         <Stack gap={4}>
-          <Group justify="space-between"><Text size="sm" fw={600}>Enter this</Text><Copy text={record.value} /></Group>
+          <Group justify="space-between"><Text size="sm" fw={600}>Expected value</Text><Copy text={record.value} /></Group>
           <Code block className="wrap">{record.value}</Code>
-          {record.value.length > 255 && <Text size="sm" c="dimmed">Some providers want texts of more than 255 characters in pieces: &quot;first&quot; &quot;second&quot;.</Text>}
+          {record.value.length > 255 && <Text size="sm" c="dimmed">Some DNS providers require values longer than 255 characters to be split into quoted strings: &quot;first&quot; &quot;second&quot;.</Text>}
         </Stack>
       ) : (
-        <Text>Your Internet provider knows the address.</Text>
+        <Text>Enter the server’s public IP address. Your Internet provider can tell you what it is.</Text>
       )}
       <Stack gap={4}>
-        <Text size="sm" fw={600}>What there is now</Text>
-        {record.found.length === 0 ? <Text>Nothing.</Text> : record.found.map((one) => <Code key={one} block className="wrap">{one}</Code>)}
+        <Text size="sm" fw={600}>Current value in DNS</Text>
+        {record.found.length === 0 ? <Text>No record was found.</Text> : record.found.map((one) => <Code key={one} block className="wrap">{one}</Code>)}
       </Stack>
     </Editor>
   );

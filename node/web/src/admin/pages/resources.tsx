@@ -17,17 +17,17 @@ export function ResourcesPage() {
   return (
     <AccountsPage<Resource>
       title="Rooms and equipment"
-      about="What people book for meetings. Those of a directory appear here by themselves; who looks after them is said here."
+      about="Users book rooms and equipment for meetings. Resources from an external directory are added automatically, and you assign their booking delegates here."
       kind="resources"
       add="Add a room or equipment"
-      empty={{ title: "There are no rooms yet, and no equipment", about: "Those of a directory appear by themselves." }}
+      empty={{ title: "There are no rooms or equipment yet", about: "Resources from an external directory are added automatically." }}
       load={(query) => api("get", "/resources", { query })}
       columns={[
         { title: "Name", cell: (resource) => resource.display_name || resource.name, by: "display_name" },
         { title: "Address", cell: (resource) => resource.mail || "—", by: "mail" },
-        { title: "Kind", cell: kind },
-        { title: "Place", cell: (resource) => resource.place || "—", by: "place" },
-        { title: "Looked after by", cell: (resource) => resource.manager_names.join(", ") || "Nobody" },
+        { title: "Type", cell: kind },
+        { title: "Location", cell: (resource) => resource.place || "—", by: "place" },
+        { title: "Booking delegates", cell: (resource) => resource.manager_names.join(", ") || "None" },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}
     />
@@ -74,32 +74,32 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
     <Editor title={before ? before.display_name || before.name : "Add a room or equipment"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !fixed && (
-        <RemoveButton what={before.display_name || before.name} consequence="It can no longer be booked, and mail to its address is refused." onRemoved={close}
+        <RemoveButton label="Delete resource" what={before.display_name || before.name} consequence="The resource can no longer be booked, and mail to its address will be rejected." onRemoved={close}
           remove={() => api("delete", "/resources/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
         <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Name"
-          withAddresses="One in each line. Without an address it gets no mail." />
+          withAddresses="One per line. A resource without an address cannot receive mail." />
         <SimpleGrid cols={{ base: 1, xs: 3 }}>
-          <Select label="Kind" data={[{ value: "room", label: "Room" }, { value: "equipment", label: "Equipment" }]} value={room ? "room" : "equipment"}
+          <Select label="Type" data={[{ value: "room", label: "Room" }, { value: "equipment", label: "Equipment" }]} value={room ? "room" : "equipment"}
             allowDeselect={false} disabled={fixed} onChange={(value) => setRoom(value !== "equipment")} />
           {room && (
-            <NumberInput label="Seats" value={capacity} onChange={setCapacity} min={0} max={100000} allowDecimal={false} readOnly={fixed}
+            <NumberInput label="Capacity" value={capacity} onChange={setCapacity} min={0} max={100000} allowDecimal={false} readOnly={fixed}
               error={fieldError(save.error, "capacity")} />
           )}
-          <TextInput label="Place" value={place} readOnly={fixed} error={fieldError(save.error, "place")} onChange={(e) => setPlace(e.currentTarget.value)} />
+          <TextInput label="Location" value={place} readOnly={fixed} error={fieldError(save.error, "place")} onChange={(e) => setPlace(e.currentTarget.value)} />
         </SimpleGrid>
-        <Text size="sm">Mail to the address goes to those who look after it, such as questions. Without anybody, it is refused; invitations are answered all the same.</Text>
-        <People title="Looked after by" add="Add somebody who looks after it" description="Users, or a group whose members do" none="Nobody: mail is refused" kinds={["user", "group"]}
+        <Text size="sm">Ordinary mail to the resource is delivered to its booking delegates, or rejected if it has none. Meeting requests are answered in either case.</Text>
+        <People title="Booking delegates" add="Add a booking delegate" description="Select users or groups." none="None (ordinary mail is rejected)" kinds={["user", "group"]}
           people={managers} set={setManagers} readOnly={readOnly} error={fieldError(save.error, "managers")} />
-        <NumberInput label="Can be booked so many days ahead" placeholder="180" value={days} onChange={setDays} min={1} max={1080} allowDecimal={false}
+        <NumberInput label="Booking window (days)" placeholder="180" value={days} onChange={setDays} min={1} max={1080} allowDecimal={false}
           readOnly={readOnly} error={fieldError(save.error, "window_days")} />
-        <Switch label="All colleagues book it" checked={open} disabled={readOnly} onChange={(e) => setOpen(e.currentTarget.checked)} />
+        <Switch label="Allow all users to book" checked={open} disabled={readOnly} onChange={(e) => setOpen(e.currentTarget.checked)} />
         {!open && (
-          <People title="Booked by" add="Add somebody who books it" description="Users, or a group whose members do" none="Only those who look after it" kinds={["user", "group"]}
+          <People title="Users who can book" add="Add a user who can book" description="Select users or groups." none="Booking delegates only" kinds={["user", "group"]}
             people={bookers} set={setBookers} readOnly={readOnly} error={fieldError(save.error, "bookers")} />
         )}
-        <Switch label="In doubt, those who look after it decide" description="What others ask for, and what lies further ahead; else that is declined" checked={ask}
+        <Switch label="Send out-of-policy requests to the delegates for approval" description="These are requests from other users or beyond the booking window. If this is off, they are declined." checked={ask}
           disabled={readOnly} onChange={(e) => setAsk(e.currentTarget.checked)} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>

@@ -13,11 +13,11 @@ export function SendingPage() {
   const domains = useDomains();
   const [chosen, setChosen] = useState<string | null>(null);
   return (
-    <Page title="Sending" about="Mail for outside goes to the mail hosts of its domains. Where your provider closes port 25, or others do not believe your address, it goes by a relay host.">
+    <Page title="Outbound mail" about="Outbound mail is delivered directly to the MX hosts of the recipient’s domain. Use a smart host if your provider blocks port 25 or other servers do not trust your IP address.">
       <Paper withBorder p="md">
         <Stack>
-          <Title order={2} size="h4">Relay host</Title>
-          <RelayForm of="all" without="mail goes to the mail hosts of its domains" load={() => api("get", "/relay")} save={(body) => api("put", "/relay", { body })}
+          <Title order={2} size="h4">Smart host (relay)</Title>
+          <RelayForm of="all" without="mail is delivered directly to the recipients’ MX hosts" load={() => api("get", "/relay")} save={(body) => api("put", "/relay", { body })}
             test={(recipient) => api("post", "/relay/test", { body: { recipient } })} />
         </Stack>
       </Paper>
@@ -28,14 +28,14 @@ export function SendingPage() {
           return (
             <Paper withBorder p="md">
               <Stack>
-                <Title order={2} size="h4">For one domain</Title>
+                <Title order={2} size="h4">Routing per domain</Title>
                 <Select label="Domain" maw={320} value={id} allowDeselect={false} data={found.map((one) => ({ value: one.id, label: one.name }))} onChange={(next) => next !== id && confirmDiscard() && setChosen(next)} />
-                <Text fw={600}>Relay host for its senders</Text>
-                <RelayForm key={`relay ${id}`} of={id} without="as for all others" load={() => api("get", "/domains/{id}/relay", { at: { id } })}
+                <Text fw={600}>Smart host for senders in this domain</Text>
+                <RelayForm key={`relay ${id}`} of={id} without="the setting above applies" load={() => api("get", "/domains/{id}/relay", { at: { id } })}
                   save={(body) => api("put", "/domains/{id}/relay", { at: { id }, body })} test={(recipient) => api("post", "/relay/test", { body: { domain: id, recipient } })} />
-                <Text fw={600}>Server that has its other recipients</Text>
-                <Text size="sm">While you move from another server: whom this one does not know is asked for there, and gets his mail there.</Text>
-                <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without="others are unknown" load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
+                <Text fw={600}>Split-domain server</Text>
+                <Text size="sm">Use this while you migrate from another server. Recipients that do not exist here are verified with that server, and their mail is relayed to it.</Text>
+                <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without="mail for unknown recipients is rejected" load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
                   save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body })} />
               </Stack>
             </Paper>

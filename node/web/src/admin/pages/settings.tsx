@@ -12,10 +12,10 @@ import { type Setting, SettingEditor, useSettings, Value } from "../settings/set
 // Pages that are nothing but their settings, which the frame puts below each page.
 const only = (title: string, about: string) => () => <Page title={title} about={about}>{null}</Page>;
 
-export const AddressBookPage = only("Address book", "What mail programs and telephones find when they ask for people (LDAP).");
-export const LimitsPage = only("Limits", "For everybody. Users and groups can have limits of their own.");
-export const SessionsPage = only("Sessions and pictures", "For all domains. The times hold for these pages, too.");
-export const PasswordsPage = only("Passwords", "What passwords must be like, and what happens to those who guess.");
+export const AddressBookPage = only("Global address list", "Mail clients and phones search the global address list over LDAP.");
+export const LimitsPage = only("Limits", "These limits apply to all users. Users and groups can also have their own limits.");
+export const SessionsPage = only("Sessions and images", "These settings apply to all domains. The session limits also apply to the admin console.");
+export const PasswordsPage = only("Passwords", "Set the password policy and the lockout that protects against password guessing.");
 
 const where = (setting: Setting) => wayTo(homeOf(setting.name).at ?? "");
 
@@ -25,7 +25,7 @@ export function SettingsPage() {
   const [opened, setOpened] = useState<Setting | null>(null);
   const wanted = search.trim().toLowerCase();
   return (
-    <Page title="All settings" about="For the whole cluster; each takes effect at once. They also stand on the pages where they are needed.">
+    <Page title="All settings" about="Settings apply to the whole cluster and take effect immediately. Each setting also appears on the page that it relates to.">
       <TextInput type="search" aria-label="Search" placeholder="Search" maw={420} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />
       <Loaded query={settings}>
         {(all) => {
@@ -37,7 +37,7 @@ export function SettingsPage() {
               columns={[
                 { title: "Setting", cell: (setting) => homeOf(setting.name).label, by: true },
                 { title: "Value", cell: (setting) => <Value setting={setting} /> },
-                { title: "Stands on", cell: (setting) => (where(setting) ? <Anchor component={Link} to={homeOf(setting.name).at} size="sm">{where(setting)}</Anchor> : "only here"), by: where },
+                { title: "Page", cell: (setting) => (where(setting) ? <Anchor component={Link} to={homeOf(setting.name).at} size="sm">{where(setting)}</Anchor> : "this page only"), by: where },
                 { title: "Name", cell: (setting) => <Text span size="sm" c="dimmed">{setting.name}</Text>, by: (setting) => setting.name },
               ]} />
           );

@@ -14,14 +14,14 @@ export function SharedMailboxesPage() {
   return (
     <AccountsPage<Mailbox>
       title="Shared mailboxes"
-      about="Addresses such as info@ that a team reads and answers. Nobody signs on as one. Those of Exchange appear here by themselves."
+      about="A team uses a shared mailbox, such as info@, to read and answer mail. Members sign in with their own accounts. Exchange shared mailboxes in a connected directory are added automatically."
       kind="shared-mailboxes"
       add="Add a shared mailbox"
       load={(query) => api("get", "/shared-mailboxes", { query })}
       columns={[
         { title: "Name", cell: (one) => one.display_name || one.name, by: "display_name" },
         { title: "Address", cell: (one) => one.mail, by: "mail" },
-        { title: "Members", cell: (one) => [...one.members, ...one.members_of_directory].map((member) => member.name).join(", ") || "Nobody" },
+        { title: "Members", cell: (one) => [...one.members, ...one.members_of_directory].map((member) => member.name).join(", ") || "None" },
       ]}
       editor={(opened, close) => (opened.id ? <ExistingUser id={opened.id} close={close} tab="sharing" /> : <NewMailbox close={close} />)}
     />
@@ -34,9 +34,9 @@ function NewMailbox({ close }: { close: () => void }) {
   const save = useChange(() => api("post", "/shared-mailboxes", { body: { ...accountInput(account), members: members.map((one) => one.id) } }), close);
   return (
     <Editor title="Add a shared mailbox" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
-      <AccountFields form={account} set={setAccount} error={save.error} readOnly={false} nameLabel="Name" nameHelp="The first part of its address."
-        withAddresses="One in each line: a name in the same domain, or a full address." />
-      <People title="Members" add="Add a member" description="Users, or a group whose members read and answer" none="Nobody yet" kinds={["user", "group"]}
+      <AccountFields form={account} set={setAccount} error={save.error} readOnly={false} nameLabel="Name" nameHelp="This is the part of the email address before the @."
+        withAddresses="One per line: a name in the same domain, or a full address." />
+      <People title="Members" add="Add a member" description="These users and groups can read and answer the mail." none="No members" kinds={["user", "group"]}
         people={members} set={setMembers} readOnly={false} error={fieldError(save.error, "members")} />
       <PublishedSwitch form={account} set={setAccount} readOnly={false} />
     </Editor>

@@ -14,11 +14,11 @@ export function StartPage() {
   const name = session?.display_name || session?.name;
   if (!rights.read) {
     return (
-      <Page title="Start">
+      <Page title="Dashboard">
         <Paper withBorder p="lg">
           <Stack gap="xs">
-            <Text>You are signed on as <b>{name}</b>.</Text>
-            <Text>Your mail address is <b>{session?.mail || "—"}</b>. Your mail program reaches this node as <b>{session?.host}</b>.</Text>
+            <Text>You are signed in as <b>{name}</b>.</Text>
+            <Text>Your email address is <b>{session?.mail || "—"}</b>. The server name for your mail client is <b>{session?.host}</b>.</Text>
             <Anchor href="/mail">Mail, calendar and contacts</Anchor>
             <Anchor component={Link} to="/account">Your account</Anchor>
             <Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor>
@@ -33,7 +33,7 @@ export function StartPage() {
 function StatusPage() {
   const status = useQuery({ queryKey: ["status"], queryFn: () => api("get", "/status"), refetchInterval: 10_000 });
   return (
-    <Page title="Start">
+    <Page title="Dashboard">
       <Loaded query={status}>{(it) => <StatusView status={it} />}</Loaded>
     </Page>
   );
@@ -51,7 +51,7 @@ function StatusView({ status }: { status: Schemas["Status"] }) {
   return (
     <Stack gap="lg">
       {status.problems.length === 0 ? (
-        <Alert color="green" variant="light" title="Everything works" />
+        <Alert color="green" variant="light" title="No problems detected" />
       ) : (
         status.problems.map((problem) => (
           <Alert key={problem.message} color={problem.grave ? "red" : "yellow"} variant="light"
@@ -73,16 +73,16 @@ function StatusView({ status }: { status: Schemas["Status"] }) {
         <SimpleGrid cols={{ base: 2, sm: 4 }}>
           <Fact label="Host" value={status.host} />
           <Fact label="Version" value={status.version} />
-          <Fact label="Running for" value={span(status.now - status.started)} />
-          <Fact label="Free on disk" value={bytes(status.disk_free)} />
+          <Fact label="Uptime" value={span(status.now - status.started)} />
+          <Fact label="Free disk space" value={bytes(status.disk_free)} />
         </SimpleGrid>
       </Paper>
       <Paper withBorder p="md">
-        <Title order={2} size="h4" mb="sm">Replicated state</Title>
+        <Title order={2} size="h4" mb="sm">Replication status</Title>
         <Table.ScrollContainer minWidth={420}>
           <Table>
             <Table.Thead>
-              <Table.Tr><Table.Th>Group</Table.Th><Table.Th>State</Table.Th><Table.Th>Applied</Table.Th><Table.Th>Checkpoint</Table.Th></Table.Tr>
+              <Table.Tr><Table.Th>Replication group</Table.Th><Table.Th>Status</Table.Th><Table.Th>Log entries applied</Table.Th><Table.Th>Last checkpoint</Table.Th></Table.Tr>
             </Table.Thead>
             <Table.Tbody>
               {status.groups.map((group) => (
@@ -105,7 +105,7 @@ function GroupState({ group }: { group: Schemas["RaftGroup"] }) {
   if (group.failed) return <Badge color="red" variant="light">failed</Badge>;
   if (group.disk_full) return <Badge color="red" variant="light">disk full</Badge>;
   if (group.leader === null || group.leader === undefined) return <Badge color="yellow" variant="light">no leader</Badge>;
-  return <Group gap={6}><Badge color="green" variant="light">led by node {group.leader}</Badge></Group>;
+  return <Group gap={6}><Badge color="green" variant="light">leader: node {group.leader}</Badge></Group>;
 }
 
 function Fact({ label, value }: { label: string; value: string }) {

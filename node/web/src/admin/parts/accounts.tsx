@@ -74,7 +74,7 @@ export function AccountFields(props: {
   return (
     <>
       {before?.mapped && (
-        <Badge variant="light" color="blue" size="lg" tt="none" maw="100%">Comes from an external directory, is changed there</Badge>
+        <Badge variant="light" color="blue" size="lg" tt="none" maw="100%">Managed in an external directory</Badge>
       )}
       <TextInput label={props.nameLabel} description={props.nameHelp} value={form.name} readOnly={fixed} required
         rightSection={shown && domains.length === 1 ? undefined : null}
@@ -90,7 +90,7 @@ export function AccountFields(props: {
           onChange={(e) => set({ ...form, display_name: e.currentTarget.value })} error={fieldError(error, "display_name")} />
       )}
       {props.withAddresses && (
-        <Textarea label="Further addresses" description={props.withAddresses} value={form.addresses} readOnly={readOnly} autosize minRows={2}
+        <Textarea label="Additional addresses" description={props.withAddresses} value={form.addresses} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => set({ ...form, addresses: e.currentTarget.value })} error={fieldError(error, "addresses")}
           autoCapitalize="none" spellCheck={false} />
       )}
@@ -103,7 +103,7 @@ export function AccountFields(props: {
 /** Whether the address book shows the account. */
 export function PublishedSwitch({ form, set, readOnly }: { form: AccountForm; set: (form: AccountForm) => void; readOnly: boolean }) {
   return (
-    <Switch label="Shown in the address book" checked={form.published} disabled={readOnly}
+    <Switch label="Show in the global address list" checked={form.published} disabled={readOnly}
       onChange={(e) => set({ ...form, published: e.currentTarget.checked })} />
   );
 }
@@ -179,17 +179,17 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
         )}
       </Group>
       {chosen.size > 0 && (
-        <Group role="region" aria-label="Chosen">
-          <Text size="sm" role="status">{chosen.size} chosen</Text>
-          <Button size="xs" onClick={() => setChanging([...chosen.values()])}>Change them</Button>
-          <Button size="xs" variant="default" onClick={() => setChosen(new Map())}>Choose none</Button>
+        <Group role="region" aria-label="Selection">
+          <Text size="sm" role="status">{chosen.size} selected</Text>
+          <Button size="xs" onClick={() => setChanging([...chosen.values()])}>Edit selected</Button>
+          <Button size="xs" variant="default" onClick={() => setChosen(new Map())}>Clear selection</Button>
         </Group>
       )}
       <Loaded query={query}>
         {(found) =>
           found.total === 0 ? (
             <Empty title={wanted || domain || filtered ? "Nothing matches" : props.empty?.title ?? `There are no ${props.title.toLowerCase()} yet`}>
-              {wanted ? "Try a shorter search text." : domain ? undefined : props.empty?.about}
+              {wanted ? "Try a shorter search term." : domain ? undefined : props.empty?.about}
             </Empty>
           ) : (
             <Stack inert={old && !sorted} aria-busy={old} opacity={old ? 0.6 : 1}>

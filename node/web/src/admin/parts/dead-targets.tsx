@@ -11,7 +11,7 @@ export function DeadTargets({ targets }: { targets: Schemas["DeadTarget"][] }) {
     <Alert color="yellow" variant="light" role="note">
       {targets.map(({ address, why, removed }) => (
         <Text key={address} size="sm" className="wrap">
-          {address}: {why}.{removed && <> Since {when(removed)}: see <Anchor component={Link} to="/kept" inherit underline="always">Kept mailboxes</Anchor>.</>}
+          {address}: {why}.{removed && <> Deleted {when(removed)}; see <Anchor component={Link} to="/kept" inherit underline="always">Retained mailboxes</Anchor>.</>}
         </Text>
       ))}
     </Alert>

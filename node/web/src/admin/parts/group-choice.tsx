@@ -42,9 +42,9 @@ export function GroupChoice(props: {
   const known = [...props.groups, ...offered.filter((group) => !props.groups.some((one) => one.id === group.id))];
   return (
     <MultiSelect label={props.label} description={props.description} placeholder={props.groups.length === 0 ? props.placeholder : undefined}
-      data={known.map((group) => ({ value: group.id, label: group.name || "a group that was removed" }))} value={props.groups.map((group) => group.id)}
+      data={known.map((group) => ({ value: group.id, label: group.name || "deleted group" }))} value={props.groups.map((group) => group.id)}
       onChange={(ids) => props.set(known.filter((group) => ids.includes(group.id)))} maxValues={props.most} disabled={props.readOnly} error={props.error}
       searchable searchValue={search} onSearchChange={onSearchChange} onBlur={() => (blurring.current = true)}
-      filter={({ options }) => options} nothingFoundMessage={found.isFetching ? "Searching …" : "No group matches"} />
+      filter={({ options }) => options} nothingFoundMessage={found.isFetching ? "Searching …" : "No matching groups"} />
   );
 }

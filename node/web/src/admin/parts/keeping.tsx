@@ -44,7 +44,7 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
     },
   });
   const incomplete = folders.some(([, value]) => value === "");
-  useSaveBlocker(incomplete && "Enter the number of days for each folder on the Clean-out tab, or remove the folder.");
+  useSaveBlocker(incomplete && "Enter the number of days for each folder on the Retention tab, or remove the folder.");
   const saved = save.isSuccess && JSON.stringify(save.variables) === JSON.stringify(rules);
   const changed = (daysChanged || foldersChanged) && !saved;
   const inDialog = useSection(changed, async () => {
@@ -63,14 +63,14 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
   return (
     <Stack>
       {!at.startsWith("/users") && (
-        <NumberInput label="Days for which deleted items can be recovered" maw={420} placeholder={String(inherited.bin)} {...field("bin")}
-          description="At most 365. With 0, what is deleted is gone at once." />
+        <NumberInput label="Keep recoverable items for (days)" maw={420} placeholder={String(inherited.bin)} {...field("bin")}
+          description="The maximum is 365. With 0, deleted items cannot be recovered." />
       )}
       <div>
-        <Title order={2} size="h5">Clean-out by age</Title>
+        <Title order={2} size="h5">Automatic deletion</Title>
         <Text size="sm" c="dimmed" maw={640}>
-          Days after which messages are deleted, counted from when they came into the folder. Folders below follow the one above.
-          0 is never; an empty field is what it shows in grey.
+          Messages are deleted this many days after they arrived in the folder. Subfolders inherit the value of their parent.
+          0 means never. An empty field uses the inherited value, shown in grey.
         </Text>
       </div>
       <SimpleGrid cols={{ base: 2, sm: 4 }} maw={640}>
@@ -78,12 +78,12 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
           <NumberInput key={key} label={label} placeholder={inWords(inherited[key] ?? (days.all === "" ? inherited.all : Number(days.all)))} {...field(key)} />
         ))}
       </SimpleGrid>
-      {above.length > 0 && <Text size="sm">Set further up: {above.map(([name, value]) => `${name}: ${inWords(value)}`).join(", ")}.</Text>}
+      {above.length > 0 && <Text size="sm">Inherited folder rules: {above.map(([name, value]) => `${name}: ${inWords(value)}`).join(", ")}.</Text>}
       {folders.map(([name, value], index) => (
         <Group key={index} align="flex-end" wrap="nowrap" maw={640}>
           <TextInput label="Folder" placeholder="Lists/News" flex={3} value={name} readOnly={readOnly} onChange={(e) => setFolder(index, [e.currentTarget.value, value])} />
           <NumberInput label="Days" flex={1} value={value} readOnly={readOnly} min={0} allowDecimal={false} allowNegative={false} hideControls
-            error={value === "" && "0 is never"} onChange={(next) => setFolder(index, [name, next])} />
+            error={value === "" && "Enter 0 for never"} onChange={(next) => setFolder(index, [name, next])} />
           {!readOnly && <CloseButton mb={4} aria-label={`Remove the rule for ${name || "this folder"}`} onClick={() => setFolders(folders.filter((_, place) => place !== index))} />}
         </Group>
       ))}
@@ -94,9 +94,9 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
         </Group>
       )}
       {!inDialog && <ProblemAlert error={trial.error} />}
-      {saved && <Alert color="green" role="status">The rules are saved.</Alert>}
+      {saved && <Alert color="green" role="status">The retention policy has been saved.</Alert>}
       {trial.data?.preview && (
-        <Confirm opened title="Save these rules?" action="Save the rules" busy={save.isPending} error={save.error}
+        <Confirm opened title="Save this retention policy?" action="Save policy" busy={save.isPending} error={save.error}
           onConfirm={() => save.mutate(trial.variables)} onClose={() => { trial.reset(); onAnswer.current?.(false); }}>
           <Preview preview={trial.data.preview} bin={bin} isShorter={Boolean(bin && bin < (set.bin ?? inherited.bin ?? 0))} />
         </Confirm>
@@ -109,15 +109,15 @@ function Preview({ preview, bin, isShorter }: { preview: Schemas["CleanOutPrevie
   return (
     <Stack gap="xs">
       <Text>
-        {preview.messages === 0 ? "No message is old enough to go now."
-          : `${count(preview.messages, "message", "messages")} in ${count(preview.mailboxes, "mailbox", "mailboxes")} would go within the next hours.`}
-        {" "}{bin ? `What is deleted can be recovered for ${inWords(bin)}.` : "What is deleted cannot be recovered, and what the bins have now is erased."}
-        {isShorter && " What has been in the bins for longer is erased."}
+        {preview.messages === 0 ? "No messages would be deleted now."
+          : `${count(preview.messages, "message", "messages")} in ${count(preview.mailboxes, "mailbox", "mailboxes")} would be deleted within the next few hours.`}
+        {" "}{bin ? `Deleted items can be recovered for ${inWords(bin)}.` : "Deleted items cannot be recovered, and all existing recoverable items will be purged."}
+        {isShorter && " Older recoverable items will be purged."}
       </Text>
-      {preview.held > 0 && <Text>A hold keeps {count(preview.held, "further message", "further messages")}.</Text>}
-      {preview.not_seen > 0 && <Text c="red">Not looked at: {count(preview.not_seen, "mailbox", "mailboxes")}. There may be more in them.</Text>}
+      {preview.held > 0 && <Text>A legal hold protects {count(preview.held, "other message", "other messages")}.</Text>}
+      {preview.not_seen > 0 && <Text c="red">{count(preview.not_seen, "mailbox", "mailboxes")} could not be scanned, so more messages may be deleted.</Text>}
       {preview.folders.length > 0 && (
-        <Listing label="Folders that would lose most" rows={preview.folders} rowKey={(line) => `${line.user}/${line.folder}`}
+        <Listing label="Most affected folders" rows={preview.folders} rowKey={(line) => `${line.user}/${line.folder}`}
           columns={[
             { title: "Messages", cell: (line) => line.messages.toLocaleString() },
             { title: "Folder", cell: (line) => `${line.user}: ${line.folder}` },

@@ -40,15 +40,15 @@ function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boo
   const changed = mail !== before.mail || to !== before.to || copy !== before.copy || outside !== before.outside;
   useSection(changed, save.mutateAsync);
   const choices = [
-    ...(ofDomain ? [] : [{ value: "domain", label: "As the domain says" }]),
-    { value: "keep", label: "Keep it in the mailbox" },
-    { value: "forward", label: "Forward it" },
-    { value: "reject", label: "Refuse it" },
+    ...(ofDomain ? [] : [{ value: "domain", label: "Use the domain’s setting" }]),
+    { value: "keep", label: "Deliver to the mailbox" },
+    { value: "forward", label: "Forward" },
+    { value: "reject", label: "Reject" },
   ];
   return (
     <Stack gap="xs">
-      <Select label={ofDomain ? "Mail for users who left" : "Mail after leaving"} data={choices} value={mail} allowDeselect={false} disabled={readOnly}
-        description={`For users who are disabled or have expired. Now: ${before.holds}.`}
+      <Select label={ofDomain ? "Mail for offboarded users" : "Mail after offboarding"} data={choices} value={mail} allowDeselect={false} disabled={readOnly}
+        description={`This applies while an account is disabled or expired. Current setting: ${before.holds}.`}
         onChange={(value) => setMail((value ?? before.mail) as View["mail"])} />
       {mail === "forward" && (
         <>
@@ -58,7 +58,7 @@ function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boo
         </>
       )}
       {ofDomain && (
-        <Checkbox label="It may be forwarded to other domains" checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
+        <Checkbox label="Allow forwarding to external addresses" checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
       )}
     </Stack>
   );

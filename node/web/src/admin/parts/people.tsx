@@ -74,7 +74,7 @@ export function People(props: {
       {!props.readOnly && props.people.length < (props.most ?? Infinity) && (
         <Combobox store={combobox} onOptionSubmit={add}>
           <Combobox.Target>
-            <TextInput label={props.add} description={props.description} placeholder="Type a part of the name or address" value={search} error={props.error}
+            <TextInput label={props.add} description={props.description} placeholder="Search by name or address" value={search} error={props.error}
               onChange={(e) => {
                 setSearch(e.currentTarget.value);
                 combobox.openDropdown();
@@ -89,7 +89,7 @@ export function People(props: {
                   {one.name} <Text span size="sm" c="dimmed">{one.about}</Text>
                 </Combobox.Option>
               ))}
-              {options.length === 0 && <Combobox.Empty>{found.isFetching ? "Searching …" : "Nobody else matches"}</Combobox.Empty>}
+              {options.length === 0 && <Combobox.Empty>{found.isFetching ? "Searching …" : "No matches"}</Combobox.Empty>}
             </Combobox.Options>
           </Combobox.Dropdown>
         </Combobox>

@@ -10,16 +10,16 @@ export const newPerson: Required<Person> = {
 };
 
 const FIELDS: [keyof Person, string][] = [
-  ["given_name", "Given name"],
-  ["surname", "Surname"],
+  ["given_name", "First name"],
+  ["surname", "Last name"],
   ["title", "Job title"],
   ["department", "Department"],
   ["company", "Company"],
   ["office", "Office"],
-  ["phone", "Telephone"],
-  ["mobile", "Mobile telephone"],
+  ["phone", "Phone"],
+  ["mobile", "Mobile phone"],
   ["fax", "Fax"],
-  ["home_phone", "Telephone at home"],
+  ["home_phone", "Home phone"],
 ];
 
 /** What the address book shows of a person. */

@@ -20,17 +20,17 @@ export function Pickups({ domains }: { domains: string[] }) {
     <Paper withBorder p="md">
       <Stack>
         <Group justify="space-between">
-          <Title order={2} size="h4">Mail that waits elsewhere</Title>
+          <Title order={2} size="h4">ETRN polling</Title>
           <Button variant="default" onClick={() => setOpened({})}>Add a server</Button>
         </Group>
-        <Text size="sm">Some providers keep a company&apos;s mail until its server asks for it (ETRN).</Text>
+        <Text size="sm">Some providers queue your inbound mail until your server requests it with ETRN.</Text>
         <Loaded query={pickups}>
           {(found) => found.length === 0 ? null : (
-            <Sortable label="Servers where mail waits" rows={found} rowKey={(one) => one.id} onOpen={(pickup) => setOpened({ pickup })}
+            <Sortable label="ETRN servers" rows={found} rowKey={(one) => one.id} onOpen={(pickup) => setOpened({ pickup })}
               columns={[
                 { title: "Server", cell: (one) => one.server.host, by: true },
                 { title: "Domains", cell: (one) => one.domains.join(", "), by: true },
-                { title: "Asked", cell: (one) => (one.disabled ? "not now" : `every ${one.every} min${one.during && `, ${one.during}`}`) },
+                { title: "Polling", cell: (one) => (one.disabled ? "disabled" : `every ${one.every} min${one.during && `, ${one.during}`}`) },
               ]} />
           )}
         </Loaded>
@@ -61,19 +61,19 @@ function PickupEditor({ before, domains, close }: { before?: Pickup; domains: st
   const ask = useMutation({ mutationFn: (id: string) => api("post", "/pickups/{id}/ask", { at: { id } }) });
   return (
     <Editor title={before?.server.host ?? "Add a server"} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton what={before.server.host} consequence="It is not asked for mail any more." onRemoved={close} remove={() => api("delete", "/pickups/{id}", { at: { id: before.id } })} />}>
+      extra={before && <RemoveButton what={before.server.host} consequence="This server will no longer be polled for mail." onRemoved={close} remove={() => api("delete", "/pickups/{id}", { at: { id: before.id } })} />}>
       <ServerFields value={server} found={before?.server} error={save.error} onChange={setServer} />
-      <Textarea label="Domains whose mail waits there" description="One in each line" required autosize minRows={2} value={wanted} error={fieldError(save.error, "domains")} onChange={(e) => setWanted(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
+      <Textarea label="Domains to request mail for" description="One per line" required autosize minRows={2} value={wanted} error={fieldError(save.error, "domains")} onChange={(e) => setWanted(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
       <Group align="flex-start" grow>
-        <NumberInput label="Ask every" suffix=" min" min={1} max={1440} value={every} error={fieldError(save.error, "every")} onChange={setEvery} />
-        <Select label="Only in these times" placeholder="Always" clearable data={(times.data?.items ?? []).map((one) => one.name)} value={during || null} error={fieldError(save.error, "during")} onChange={(value) => setDuring(value ?? "")} />
+        <NumberInput label="Polling interval" suffix=" min" min={1} max={1440} value={every} error={fieldError(save.error, "every")} onChange={setEvery} />
+        <Select label="Schedule" placeholder="Always" clearable data={(times.data?.items ?? []).map((one) => one.name)} value={during || null} error={fieldError(save.error, "during")} onChange={(value) => setDuring(value ?? "")} />
       </Group>
-      <Switch label="In use" checked={!disabled} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
+      <Switch label="Enabled" checked={!disabled} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
       {before && (
         <>
-          <Group><Button variant="default" loading={ask.isPending} onClick={() => ask.mutate(before.id)}>Ask now</Button></Group>
+          <Group><Button variant="default" loading={ask.isPending} onClick={() => ask.mutate(before.id)}>Poll now</Button></Group>
           <ProblemAlert error={ask.error} />
-          {ask.data && <Talk tried={ask.data} good="It sends what waits there" bad="It does not send it" />}
+          {ask.data && <Talk tried={ask.data} good="The server accepted the ETRN request" bad="The ETRN request failed" />}
         </>
       )}
     </Editor>

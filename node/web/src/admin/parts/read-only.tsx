@@ -9,7 +9,7 @@ export function ReadOnlyBanner() {
   if (!writable.data || writable.data.settings_writable) return null;
   return (
     <Alert color="orange" variant="filled" autoContrast mb="md" role="alert" title="Settings are read-only on this node" className="wrap">
-      {sentence(writable.data.reason)} Mail, sign-on and address book go on.
+      {sentence(writable.data.reason)} Mail, sign-in and the global address list continue to work.
     </Alert>
   );
 }

@@ -11,14 +11,14 @@ type Input = Schemas["RelayInput"];
 
 const TLS = [
   { value: "starttls", label: "STARTTLS" },
-  { value: "tls", label: "TLS from the first byte" },
-  { value: "none", label: "None: a server in the same network" },
+  { value: "tls", label: "Implicit TLS (SMTPS)" },
+  { value: "none", label: "None (local network only)" },
 ];
 
 const DKIM: { value: Relay["dkim"]; label: string }[] = [
   { value: "rsa", label: "RSA only (recommended)" },
   { value: "both", label: "RSA and Ed25519" },
-  { value: "none", label: "None: the relay host signs the mail" },
+  { value: "none", label: "None (the smart host signs the mail)" },
 ];
 
 /** What a server's fields begin with. The password is never shown. */
@@ -34,21 +34,21 @@ export function ServerFields(props: { value: Input; found?: Relay; without?: str
   return (
     <>
       <Group align="flex-start" grow preventGrowOverflow={false}>
-        <TextInput {...plain} label="Server" description={props.without && `Empty: ${props.without}`} required={!props.without} value={value.host} error={fieldError(error, "host")}
+        <TextInput {...plain} label="Server" description={props.without && `If empty, ${props.without}.`} required={!props.without} value={value.host} error={fieldError(error, "host")}
           onChange={(e) => change({ host: e.currentTarget.value })} flex="2 1 14rem" />
-        <NumberInput label="Port" description="Empty: the usual one" min={1} max={65535} value={value.port ?? ""} readOnly={readOnly} onChange={(port) => change({ port: port === "" ? null : Number(port) })} flex="1 1 8rem" />
+        <NumberInput label="Port" description="If empty, the default is used." min={1} max={65535} value={value.port ?? ""} readOnly={readOnly} onChange={(port) => change({ port: port === "" ? null : Number(port) })} flex="1 1 8rem" />
       </Group>
       {value.host?.trim() !== "" && (
         <>
-          <Select label="Protection" data={TLS} value={value.tls} allowDeselect={false} readOnly={readOnly} onChange={(tls) => change({ tls: (tls ?? "starttls") as Input["tls"] })} error={fieldError(error, "tls")} />
+          <Select label="Encryption" data={TLS} value={value.tls} allowDeselect={false} readOnly={readOnly} onChange={(tls) => change({ tls: (tls ?? "starttls") as Input["tls"] })} error={fieldError(error, "tls")} />
           <Group align="flex-start" grow>
-            <TextInput {...plain} label="Name to sign on with" description="Empty: nobody signs on" value={value.user} onChange={(e) => change({ user: e.currentTarget.value })} autoComplete="off" />
+            <TextInput {...plain} label="Username" description="Leave empty for no authentication." value={value.user} onChange={(e) => change({ user: e.currentTarget.value })} autoComplete="off" />
             {value.user?.trim() !== "" && !readOnly && (
-              <PasswordInput label="Password" description={props.found?.user ? "Empty: as it is" : "Of that name"} value={value.password ?? ""} error={fieldError(error, "password")}
+              <PasswordInput label="Password" description={props.found?.user ? "Leave empty to keep the current password." : "The password for SMTP authentication."} value={value.password ?? ""} error={fieldError(error, "password")}
                 onChange={(e) => change({ password: e.currentTarget.value === "" ? null : e.currentTarget.value })} autoComplete="new-password" />
             )}
           </Group>
-          <Textarea {...plain} label="Authorities" description="PEM, if the system does not know the one that the server's certificate comes from" value={value.ca} autosize maxRows={6} onChange={(e) => change({ ca: e.currentTarget.value })} />
+          <Textarea {...plain} label="CA certificates (PEM)" description="Required only if the server's certificate was issued by a CA that the system does not trust." value={value.ca} autosize maxRows={6} onChange={(e) => change({ ca: e.currentTarget.value })} />
         </>
       )}
     </>
@@ -86,7 +86,7 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
     <Stack>
       <ServerFields value={input} found={found} without={props.without} readOnly={readOnly} error={save.error} onChange={setInput} />
       {input.host?.trim() !== "" && (
-        <Select label="DKIM signatures" description="RSA only leaves Date and Message-ID unsigned, because some relay hosts replace them. Amazon SES rejects mail with two signatures."
+        <Select label="DKIM signatures" description="RSA only leaves Date and Message-ID unsigned, because some smart hosts replace them. Amazon SES rejects mail with two signatures."
           data={DKIM} value={input.dkim} allowDeselect={false} readOnly={readOnly} onChange={(dkim) => setInput({ ...input, dkim: dkim as Input["dkim"] })} />
       )}
       <ProblemAlert error={save.error} />
@@ -101,7 +101,7 @@ export function Talk({ tried, good, bad }: { tried: Schemas["RelayTest"]; good: 
   return (
     <>
       <Alert variant="light" color={tried.problem ? "red" : "green"} title={tried.problem ? bad : good}>{tried.problem}</Alert>
-      <Code block className="wrap" aria-label="What both sides said">{tried.talk.join("\n")}</Code>
+      <Code block className="wrap" aria-label="SMTP transcript">{tried.talk.join("\n")}</Code>
     </>
   );
 }
@@ -112,11 +112,11 @@ function Test({ test }: { test: (recipient: string) => Promise<Schemas["RelayTes
   return (
     <Stack gap="xs">
       <Group align="flex-end">
-        <TextInput label="Try it with an address outside" description="It gets no mail" type="email" value={recipient} onChange={(e) => setRecipient(e.currentTarget.value)} flex="1 1 14rem" maw={360} />
-        <Button variant="default" loading={tried.isPending} disabled={recipient.trim() === ""} onClick={() => tried.mutate()}>Try</Button>
+        <TextInput label="External test recipient" description="No message is sent." type="email" value={recipient} onChange={(e) => setRecipient(e.currentTarget.value)} flex="1 1 14rem" maw={360} />
+        <Button variant="default" loading={tried.isPending} disabled={recipient.trim() === ""} onClick={() => tried.mutate()}>Test connection</Button>
       </Group>
       <ProblemAlert error={tried.error} />
-      {tried.data && <Talk tried={tried.data} good="It takes mail" bad="It takes no mail" />}
+      {tried.data && <Talk tried={tried.data} good="The server accepts mail" bad="The test failed" />}
     </Stack>
   );
 }

@@ -22,10 +22,10 @@ function Form(props: Parameters<typeof ScriptForm>[0] & { found: Script }) {
   const isField = fieldError(save.error, "text");
   return (
     <Stack gap="xs">
-      <Textarea label={props.label} description="Sieve. It runs before the users' own rules." autosize minRows={2} maxRows={20} value={text} readOnly={props.readOnly} error={isField} className="script"
+      <Textarea label={props.label} description="This script runs before the users' own rules." autosize minRows={2} maxRows={20} value={text} readOnly={props.readOnly} error={isField} className="script"
         onChange={(e) => { save.reset(); setText(e.currentTarget.value); }} autoCapitalize="none" spellCheck={false} />
       {!isField && !inDialog && <ProblemAlert error={save.error} />}
-      {!props.readOnly && !inDialog && <Group><Button variant="default" loading={save.isPending} onClick={() => save.mutate()}>Save the script</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+      {!props.readOnly && !inDialog && <Group><Button variant="default" loading={save.isPending} onClick={() => save.mutate()}>Save script</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
     </Stack>
   );
 }

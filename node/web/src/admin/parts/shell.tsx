@@ -56,7 +56,7 @@ function Frame() {
       navbar={{ width: 190, breakpoint: "sm", collapsed: { mobile: !opened } }}
       padding="md"
     >
-      <a className="skip" href="#main">Skip to the page</a>
+      <a className="skip" href="#main">Skip to main content</a>
       <AppShell.Header px="md">
         <Group h="100%" justify="space-between" wrap="nowrap">
           <Group gap="sm" wrap="nowrap">
@@ -71,7 +71,7 @@ function Frame() {
           <NavLink key={one.label} component={Link} to={one.tabs[0].to} label={one.label} active={one === area} aria-current={one === area ? "page" : undefined} onClick={close} />
         ))}
         <Divider my="xs" />
-        <NavLink href="/mail" label="Open your mail" />
+        <NavLink href="/mail" label="Open webmail" />
       </AppShell.Navbar>
       <AppShell.Main id="main" tabIndex={-1}>
         {area && area.tabs.length > 1 && <Tabs area={area} here={here} />}
@@ -121,7 +121,7 @@ function Me() {
         <Menu.Label>{session?.mail}</Menu.Label>
         <Menu.Item component={Link} to="/account">Your account</Menu.Item>
         <Menu.Item component={Link} to="/sorting">Mail rules and out of office</Menu.Item>
-        <Menu.Item onClick={signOff}>Sign off</Menu.Item>
+        <Menu.Item onClick={signOff}>Sign out</Menu.Item>
       </Menu.Dropdown>
     </Menu>
   );

@@ -27,11 +27,11 @@ export function Sorted<T>({ order, onOrder, ...props }: Props<T, unknown> & { or
   });
   // cards have no headings
   const orders = props.columns.filter((column) => column.by).flatMap(({ title }) => [false, true].map((descending) => ({ title, descending })));
-  const words = (one: Order) => `By ${one.title.toLowerCase()}${one.descending ? ", from the end" : ""}`;
+  const words = (one: Order) => `By ${one.title.toLowerCase()}${one.descending ? ", descending" : ""}`;
   return (
     <>
       {useIsPhone() && props.rows.length > 1 && (
-        <NativeSelect aria-label={`Order of: ${props.label}`} data={["In the usual order", ...orders.map(words)]} value={order ? words(order) : "In the usual order"}
+        <NativeSelect aria-label={`Sort order: ${props.label}`} data={["Default order", ...orders.map(words)]} value={order ? words(order) : "Default order"}
           onChange={(e) => onOrder(orders.find((one) => words(one) === e.currentTarget.value))} />
       )}
       <Listing {...props} columns={columns} />

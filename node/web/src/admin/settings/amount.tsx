@@ -53,7 +53,7 @@ export function AmountInput(props: {
       <Group gap="xs" wrap="nowrap" my={4}>
         <NumberInput id={id} value={number} onChange={(number) => change(number, worth)} min={0} allowNegative={false} hideControls flex={1} maw={260}
           placeholder={props.placeholder} readOnly={props.readOnly} data-autofocus={props.autoFocus || undefined} />
-        <NativeSelect aria-label={`Unit of: ${props.label}`} value={String(worth)} disabled={props.readOnly} onChange={(e) => change(number, Number(e.currentTarget.value))}
+        <NativeSelect aria-label={`Unit: ${props.label}`} value={String(worth)} disabled={props.readOnly} onChange={(e) => change(number, Number(e.currentTarget.value))}
           data={props.units.map(([label, worth]) => ({ label, value: String(worth) }))} />
       </Group>
     </Input.Wrapper>

@@ -16,16 +16,19 @@ export type Setting = Schemas["SettingView"];
 const LONG = 100;
 
 const CHOICES: Record<string, string> = {
-  "refuse": "refuse it",
-  "junk": "put it into Junk",
-  "mark": "deliver it with a mark",
-  "domain": "as that domain wants",
-  "nothing": "only count it",
-  "none": "nothing",
-  "testing": "report what goes wrong",
-  "enforce": "never send in clear",
+  "refuse": "reject",
+  "junk": "deliver to Junk",
+  "mark": "mark and deliver",
+  "domain": "follow the sender’s DMARC policy",
+  "nothing": "count only",
+  "none": "none",
+  "testing": "testing (report TLS failures)",
+  "enforce": "enforce (require TLS)",
   "": "none",
 };
+
+/** What the value 0 is displayed as, by the phrase that explains it in the setting's description. */
+const ZERO_LABELS: [RegExp, string][] = [[/\b0 means unlimited/, "unlimited"], [/\b0 disables/, "disabled"], [/\bWith 0, passwords never/, "never"]];
 
 export function useSettings() {
   return useQuery({ queryKey: ["settings"], queryFn: () => api("get", "/settings") });
@@ -37,7 +40,7 @@ function show(setting: Setting, value: unknown): string {
   if (typeof value === "boolean") return value ? "yes" : "no";
   if (typeof value === "number") {
     const units = unitsOf(setting.name);
-    const nought = value === 0 ? (/\b0(?: is|:) (never|unlimited|none)/.exec(setting.description)?.[1] ?? "0") : undefined;
+    const nought = value === 0 ? (ZERO_LABELS.find(([phrase]) => phrase.test(setting.description))?.[1] ?? "0") : undefined;
     return nought ?? (units ? amount(value, units) : value.toLocaleString());
   }
   const text = String(value ?? "");
@@ -61,7 +64,7 @@ export function SettingEditor({ setting, close }: { setting: Setting; close: () 
     mutationFn: ({ next }: { next?: unknown }) => {
       // the node would say it in bytes and seconds
       if (isNumber && next !== undefined && (typeof next !== "number" || next < (setting.min ?? 0) || next > (setting.max ?? Infinity))) {
-        throw new Problem(0, "invalid", `It must be ${range}.`);
+        throw new Problem(0, "invalid", `Enter a value ${range}.`);
       }
       return api("put", "/settings/{name}", { at: { name: setting.name }, body: { value: next ?? null } });
     },
@@ -74,7 +77,7 @@ export function SettingEditor({ setting, close }: { setting: Setting; close: () 
   return (
     <Editor title={label} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate({ next: typeof value === "string" ? value.trim() : value })}
-      extra={!readOnly && <Button variant="default" onClick={() => save.mutate({})}>Back to the default</Button>}>
+      extra={!readOnly && <Button variant="default" onClick={() => save.mutate({})}>Reset to default</Button>}>
       {setting.kind === "bool" ? (
         <Switch label={label} description={description} checked={Boolean(value)} disabled={readOnly} onChange={(e) => setValue(e.currentTarget.checked)} />
       ) : isNumber && units ? (
@@ -87,7 +90,7 @@ export function SettingEditor({ setting, close }: { setting: Setting; close: () 
         <Textarea {...field} value={String(value ?? "")} onChange={(e) => setValue(e.currentTarget.value)} autosize minRows={1} maxRows={12} data-autofocus />
       )}
       <Text size="sm" c="dimmed">
-        Default: {show(setting, setting.default)}{isNumber && `; ${range}`}. On the command line it is <code>{setting.name}</code>.
+        Default: {show(setting, setting.default)}{isNumber && `. Range: ${range}`}. Name on the command line: <code>{setting.name}</code>.
       </Text>
     </Editor>
   );

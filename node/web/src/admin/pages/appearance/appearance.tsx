@@ -18,10 +18,10 @@ type Look = Partial<Schemas["AppearanceForm"]>;
 const MAX_LINKS = 8;
 
 const QUESTIONS = [
-  ["rules", "Sort mail by their own rules"],
-  ["forward_outside", "Let rules pass mail on to other servers"],
-  ["remote_pictures", "See pictures of other servers on request"],
-  ["offline", "Keep mail in the browser, to read it offline"],
+  ["rules", "Use mail rules"],
+  ["forward_outside", "Forward to external addresses with rules"],
+  ["remote_pictures", "Load remote images on request"],
+  ["offline", "Store mail in the browser for offline use"],
 ] as const;
 
 const pathOf = (domain: string) => (domain ? `/domains/${domain}/appearance` : "/appearance");
@@ -39,8 +39,8 @@ export function AppearancePage() {
   const [general, own] = [useLook(""), useLook(domain)];
   const choices = [...(rights.read ? [{ value: "", label: "All domains" }] : []), ...domains.map((one) => ({ value: one.id, label: one.name }))];
   return (
-    <Page title="Appearance" about="What the webmail looks like, and what people may do there. What a domain leaves empty is as for all domains.">
-      <NativeSelect label="For" data={choices} value={domain} onChange={(e) => confirmDiscard() && setChosen(e.currentTarget.value)} maw={320} />
+    <Page title="Appearance" about="Set the branding of webmail and the features that users can use. If you leave a field empty for a domain, it inherits the value for all domains.">
+      <NativeSelect label="Applies to" data={choices} value={domain} onChange={(e) => confirmDiscard() && setChosen(e.currentTarget.value)} maw={320} />
       <Loaded query={own}>{(look) => <Form key={domain} domain={domain} saved={look} general={(domain && general.data) || {}} />}</Loaded>
     </Page>
   );
@@ -77,13 +77,13 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
   });
   const number = (field: "max_attachment_bytes" | "session_seconds" | "idle_seconds", units: typeof BYTES) => ({
     units, initial: saved[field], readOnly, error: fieldError(save.error, field),
-    placeholder: general[field] ? amount(general[field], units) : "as the settings say",
+    placeholder: general[field] ? amount(general[field], units) : "default",
     onChange: (value: number | null) => set({ [field]: value }),
   });
   const answer = (field: (typeof QUESTIONS)[number][0] | "conversations") => ({
     value: String(look[field] ?? ""), disabled: readOnly,
     data: [
-      { value: "", label: `${domain ? "As for all domains" : "As usual"}: ${general[field] === false ? "no" : "yes"}` },
+      { value: "", label: `${domain ? "Same as all domains" : "Default"}: ${general[field] === false ? "no" : "yes"}` },
       { value: "true", label: "Yes" },
       { value: "false", label: "No" },
     ],
@@ -95,11 +95,11 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
       <Box flex={{ lg: 7 }} miw={0}>
         <form noValidate onSubmit={(event) => { event.preventDefault(); save.mutate(); }}>
           <Stack>
-            <Part title="Look">
+            <Part title="Branding">
               <TextInput label="Name" {...text("name", "Posthouse")} />
               <Group align="flex-start" wrap="nowrap" gap="xs">
                 <TextInput label="Colour" flex={1} maw={260} spellCheck={false} {...text("colour", USUAL)} />
-                <Input type="color" aria-label="Pick it" w={64} mt={25} disabled={readOnly} onChange={(e) => set({ colour: e.currentTarget.value })}
+                <Input type="color" aria-label="Colour picker" w={64} mt={25} disabled={readOnly} onChange={(e) => set({ colour: e.currentTarget.value })}
                   value={/^#[0-9a-f]{6}$/i.test(look.colour ?? "") ? look.colour! : (general.colour ?? USUAL)} />
               </Group>
               {!readOnly && (
@@ -108,40 +108,40 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
                     {(button) => <Button {...button} variant="default" loading={logo.isPending}>{saved.logo ? "Choose another logo" : "Choose a logo"}</Button>}
                   </FileButton>
                   {saved.logo && <Button variant="default" onClick={() => logo.mutate(new Blob([]))}>Remove the logo</Button>}
-                  <Text size="sm" c="dimmed">PNG, JPEG or SVG up to 100 KB; it is saved at once.</Text>
+                  <Text size="sm" c="dimmed">PNG, JPEG or SVG, up to 100 KB. The logo is saved immediately.</Text>
                 </Group>
               )}
               <ProblemAlert error={logo.error} />
-              <Textarea label="Notice on the sign-on page" autosize {...text("notice")} />
+              <Textarea label="Notice on the sign-in page" autosize {...text("notice")} />
               <Links links={look.links ?? []} set={(links) => set({ links: links.length > 0 ? links : null })} readOnly={readOnly} error={fieldError(save.error, "links")} />
               {domain && (
-                <Textarea label="Host names" description="One a line. Who comes by one of them sees this look before the sign-on, too." autosize readOnly={!rights.full}
+                <Textarea label="Host names" description="One per line. The sign-in page shows this branding when it is opened under one of these host names." autosize readOnly={!rights.full}
                   value={hosts} onChange={(e) => { save.reset(); setHosts(e.currentTarget.value); }} error={fieldError(save.error, "hosts")} autoCapitalize="none" spellCheck={false} />
               )}
             </Part>
-            <Part title="People may">
+            <Part title="User permissions">
               <SimpleGrid cols={{ base: 1, sm: 2 }}>{QUESTIONS.map(([field, label]) => <NativeSelect key={field} label={label} {...answer(field)} />)}</SimpleGrid>
-              <AmountInput label="Attach files up to" {...number("max_attachment_bytes", BYTES)} />
+              <AmountInput label="Maximum attachment size" {...number("max_attachment_bytes", BYTES)} />
             </Part>
-            <Part title="Until they choose">
+            <Part title="Defaults for users">
               <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                <NativeSelect label="Language, if theirs is missing" value={look.language ?? ""} disabled={readOnly} onChange={(e) => set({ language: e.currentTarget.value })}
-                  data={[{ value: "", label: domain ? "As for all domains" : "As usual: English" }, ...LANGUAGES.map((value) => ({ value, label: names.of(value) ?? value }))]} />
-                <NativeSelect label="Mail in conversations" {...answer("conversations")} />
+                <NativeSelect label="Fallback language" value={look.language ?? ""} disabled={readOnly} onChange={(e) => set({ language: e.currentTarget.value })}
+                  data={[{ value: "", label: domain ? "Same as all domains" : "Default: English" }, ...LANGUAGES.map((value) => ({ value, label: names.of(value) ?? value }))]} />
+                <NativeSelect label="Conversation view" {...answer("conversations")} />
               </SimpleGrid>
-              <Textarea label="Signature" description="With {name}, {title}, {department}, {company}, {phone} and {mail} from the directory. A line whose fields are all empty is left out." autosize minRows={3} {...text("signature")} />
+              <Textarea label="Signature" description="The placeholders {name}, {title}, {department}, {company}, {phone} and {mail} are replaced with the user’s details. A line is omitted if all its placeholders are empty." autosize minRows={3} {...text("signature")} />
             </Part>
             {(domain || saved.session_seconds || saved.idle_seconds) && (
-              <Part title="Shorter sessions">
-                <AmountInput label="Longest session" {...number("session_seconds", SECONDS)} />
-                <AmountInput label="Sign off without a key or a click after" {...number("idle_seconds", SECONDS)} />
+              <Part title="Stricter session limits">
+                <AmountInput label="Maximum session lifetime" {...number("session_seconds", SECONDS)} />
+                <AmountInput label="Idle session timeout" {...number("idle_seconds", SECONDS)} />
               </Part>
             )}
             <ProblemAlert error={save.error} />
             {!readOnly && (
               <Group>
                 <Button type="submit" loading={save.isPending}>Save</Button>
-                <Text size="sm" role="status">{save.isSuccess && "Saved. People see it when they load the webmail anew."}</Text>
+                <Text size="sm" role="status">{save.isSuccess && "Saved. Users will see the changes when they reload webmail."}</Text>
               </Group>
             )}
           </Stack>
@@ -157,7 +157,7 @@ type Link = Schemas["AppearanceLink"];
 function Links({ links, set, readOnly, error }: { links: Link[]; set: (links: Link[]) => void; readOnly: boolean; error?: string }) {
   const change = (at: number, change: Partial<Link>) => set(links.map((link, place) => (place === at ? { ...link, ...change } : link)));
   return (
-    <Input.Wrapper label="Links" labelElement="div" description="On the sign-on page and in the menu: help desk, privacy, imprint." error={error}>
+    <Input.Wrapper label="Links" labelElement="div" description="These links appear on the sign-in page and in the menu, for example to a help desk, privacy policy or legal notice." error={error}>
       <Stack gap="xs" my={4} align="flex-start">
         {links.map((link, at) => (
           <Group key={at} gap="xs" wrap="nowrap" w="100%">

@@ -18,12 +18,12 @@ export function Preview({ look, general }: { look: Look; general: Look }) {
       <Paper withBorder p="xl" shadow="sm" maw={380}>
         <Stack>
           <Group gap="xs" wrap="nowrap">
-            <Box component="img" src={logo ?? "/icon.svg"} alt={logo ? "The logo" : ""} h={logo ? 40 : 28} maw={160} style={{ objectFit: "contain" }} />
+            <Box component="img" src={logo ?? "/icon.svg"} alt={logo ? "Logo" : ""} h={logo ? 40 : 28} maw={160} style={{ objectFit: "contain" }} />
             <Text fw={700} size="lg" className="wrap" dir="auto">{name}</Text>
           </Group>
           {notice && <Text size="sm" className="pre" dir="auto">{notice}</Text>}
-          {["Your name", "Your password"].map((label) => <Paper key={label} withBorder px="sm" py={7}><Text size="sm" c="dimmed">{label}</Text></Paper>)}
-          <Paper bg={colour} py={8}><Text size="sm" fw={600} c="white" ta="center">Sign on</Text></Paper>
+          {["Username", "Password"].map((label) => <Paper key={label} withBorder px="sm" py={7}><Text size="sm" c="dimmed">{label}</Text></Paper>)}
+          <Paper bg={colour} py={8}><Text size="sm" fw={600} c="white" ta="center">Sign in</Text></Paper>
           <Group gap="md" justify="center">{links.map((link, at) => <Text key={at} size="sm" td="underline" dir="auto">{link.label}</Text>)}</Group>
         </Stack>
       </Paper>

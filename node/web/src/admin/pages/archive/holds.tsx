@@ -16,7 +16,7 @@ import { midnight, Section, useDomainNames, useSave } from "./parts";
 type Hold = Schemas["HoldView"];
 type Searcher = Schemas["SearcherView"];
 
-const whose = (hold: Hold) => hold.address ?? "everybody";
+const whose = (hold: Hold) => hold.address ?? "all addresses";
 const time = ({ since, before }: Hold) => [since && `since ${when(since)}`, before && `before ${when(before)}`].filter(Boolean).join(", ") || "Any time";
 
 export function Holds() {
@@ -24,20 +24,20 @@ export function Holds() {
   const { full } = useRights();
   const [adding, setAdding] = useState(false);
   const lift = (hold: Hold) => (
-    <RemoveButton label="Lift" what={`the hold on ${whose(hold)}`} consequence="What has had its time is erased within hours, for good." onRemoved={() => {}}
+    <RemoveButton label="Release hold" what={`on ${whose(hold)}`} consequence="Mail whose retention period has expired will be permanently deleted within hours." onRemoved={() => {}}
       remove={() => api("delete", "/archive/holds/{id}", { at: { id: hold.id } })} />
   );
   return (
-    <Section title="Holds" about="Retention, clean-out and the bin erase nothing of what a hold covers, and the person's mailbox cannot be erased." add="Place a hold" onAdd={() => setAdding(true)}>
+    <Section title="Legal holds" about="Mail on legal hold is not deleted by archive retention or retention policies, and is not purged from recoverable items. The user's mailbox cannot be deleted." add="Add a legal hold" onAdd={() => setAdding(true)}>
       <Loaded query={holds}>
-        {(all) => all.length === 0 ? <Text c="dimmed">There is none.</Text> : (
-          <Listing label="Holds" rows={all} rowKey={(hold) => hold.id}
+        {(all) => all.length === 0 ? <Text c="dimmed">There are no legal holds.</Text> : (
+          <Listing label="Legal holds" rows={all} rowKey={(hold) => hold.id}
             columns={[
-              { title: "Mail of", cell: whose },
-              { title: "Where", cell: (hold) => (hold.mailbox ? "Archive and mailbox" : "Archive") },
-              { title: "Time", cell: time },
+              { title: "Address", cell: whose },
+              { title: "Scope", cell: (hold) => (hold.mailbox ? "Archive and mailbox" : "Archive") },
+              { title: "Period", cell: time },
               { title: "Reason", cell: (hold) => hold.reason },
-              { title: "Placed", cell: (hold) => `${when(hold.at)} by ${hold.by}` },
+              { title: "Created", cell: (hold) => `${when(hold.at)} by ${hold.by}` },
               ...(full ? [{ title: "Action", cell: lift }] : []),
             ]} />
         )}
@@ -54,13 +54,13 @@ function HoldEditor({ close }: { close: () => void }) {
   const [last, setLast] = useState("");
   const save = useSave(() => api("post", "/archive/holds", { body: { address, reason, since: midnight(first), before: midnight(last, 1) } }), close);
   return (
-    <Editor title="Place a hold" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
-      <TextInput label="Address" description="Of somebody here or outside, or * for everybody" required value={address} error={fieldError(save.error, "address")}
+    <Editor title="Add a legal hold" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
+      <TextInput label="Address" description="Enter an internal or external address, or * for all mail." required value={address} error={fieldError(save.error, "address")}
         onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" data-autofocus />
       <TextInput label="Reason" required value={reason} error={fieldError(save.error, "reason")} onChange={(e) => setReason(e.currentTarget.value)} />
       <SimpleGrid cols={2}>
-        <TextInput type="date" label="First day" description="Empty: all older mail" value={first} onChange={(e) => setFirst(e.currentTarget.value)} />
-        <TextInput type="date" label="Last day" description="Empty: new mail too" value={last} error={fieldError(save.error, "before")} onChange={(e) => setLast(e.currentTarget.value)} />
+        <TextInput type="date" label="Start date" description="Leave empty to include all older mail." value={first} onChange={(e) => setFirst(e.currentTarget.value)} />
+        <TextInput type="date" label="End date" description="Leave empty to include future mail." value={last} error={fieldError(save.error, "before")} onChange={(e) => setLast(e.currentTarget.value)} />
       </SimpleGrid>
     </Editor>
   );
@@ -71,17 +71,17 @@ export function Searchers() {
   const { full } = useRights();
   const [adding, setAdding] = useState(false);
   const revoke = (one: Searcher) => (
-    <RemoveButton label="Take back" what={`the right of ${one.user}`} consequence="It ends at once." onRemoved={() => {}}
+    <RemoveButton label="Revoke access" what={`for ${one.user}`} consequence="The user immediately loses access to the archive." onRemoved={() => {}}
       remove={() => api("delete", "/archive/searchers/{id}", { at: { id: one.id } })} />
   );
   return (
-    <Section title="Who may search" about="Administrators have this right only if they are named here. Each search, reading and export is in the audit log." add="Name somebody" onAdd={() => setAdding(true)}>
+    <Section title="Search access" about="Only the users listed here can search the archive. Administrators have no access by default. Every search, message view and export is recorded in the audit log." add="Grant access" onAdd={() => setAdding(true)}>
       <Loaded query={searchers}>
-        {(all) => all.length === 0 ? <Text c="dimmed">Nobody.</Text> : (
-          <Listing label="Who may search" rows={all} rowKey={(one) => one.id}
+        {(all) => all.length === 0 ? <Text c="dimmed">No user has search access.</Text> : (
+          <Listing label="Search access" rows={all} rowKey={(one) => one.id}
             columns={[
               { title: "User", cell: (one) => one.user },
-              { title: "Mail of", cell: (one) => one.domains.join(", ") || "All domains" },
+              { title: "Domains", cell: (one) => one.domains.join(", ") || "All domains" },
               ...(full ? [{ title: "Action", cell: revoke }] : []),
             ]} />
         )}
@@ -96,9 +96,9 @@ function SearcherEditor({ close }: { close: () => void }) {
   const [domains, setDomains] = useState<string[]>([]);
   const save = useSave(() => api("post", "/archive/searchers", { body: { user, domains } }), close);
   return (
-    <Editor title="Who may search" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
+    <Editor title="Grant search access" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
       <TextInput label="Name or address" required value={user} error={fieldError(save.error, "user")} onChange={(e) => setUser(e.currentTarget.value)} autoCapitalize="none" data-autofocus />
-      <MultiSelect label="Only mail of these domains" description="Empty: of all" data={useDomainNames()} value={domains} onChange={setDomains} error={fieldError(save.error, "domains")} />
+      <MultiSelect label="Restrict to domains" description="Leave empty for all domains." data={useDomainNames()} value={domains} onChange={setDomains} error={fieldError(save.error, "domains")} />
     </Editor>
   );
 }

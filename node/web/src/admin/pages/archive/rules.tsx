@@ -24,7 +24,7 @@ async function replace<K extends keyof Rules>(kind: K, before?: Rules[K][number]
 }
 
 const mailInWords = (rule: Retention) =>
-  [rule.direction ? `${directionsInWords([rule.direction])} mail` : "Mail", rule.domain ? `of ${rule.domain}` : "of all domains", rule.address && `from or to ${rule.address}`].filter(Boolean).join(" ");
+  [rule.direction ? `${directionsInWords([rule.direction])} mail` : "Mail", rule.domain ? `in ${rule.domain}` : "in all domains", rule.address && `from or to ${rule.address}`].filter(Boolean).join(" ");
 
 export function ArchiveRulesPage() {
   const rules = useQuery({ queryKey: ["archive", "rules"], queryFn: () => api("get", "/archive/rules") });
@@ -32,25 +32,25 @@ export function ArchiveRulesPage() {
   const [scope, setScope] = useState<{ one?: Scope } | null>(null);
   const [retention, setRetention] = useState<{ one?: Retention } | null>(null);
   return (
-    <Page title="Rules and holds" about="The archive takes mail in the moment that it is accepted, with its envelope. Nobody can change it there; only retention erases from it.">
+    <Page title="Rules and legal holds" about="Mail is archived with its envelope as soon as it is accepted. Archived mail cannot be modified, and only retention rules delete it.">
       <Loaded query={rules}>
         {({ scopes, retention: all }) => (
           <>
-            <Section title="What is archived" about="A rule for one domain stands in place of the one for all." add="Archive mail" onAdd={() => setScope({})}>
+            <Section title="Archiving rules" about="A rule for a specific domain overrides the rule for all domains." add="Add an archiving rule" onAdd={() => setScope({})}>
               {scopes.length === 0 ? <Text c="dimmed">Nothing is archived.</Text> : (
-                <Listing label="What is archived" rows={scopes} rowKey={(one) => one.domain ?? ""} onOpen={full ? (one) => setScope({ one }) : undefined}
+                <Listing label="Archiving rules" rows={scopes} rowKey={(one) => one.domain ?? ""} onOpen={full ? (one) => setScope({ one }) : undefined}
                   columns={[
                     { title: "Domain", cell: (one) => one.domain ?? "All domains" },
-                    { title: "Mail", cell: (one) => directionsInWords(one.directions) || "None" },
+                    { title: "Directions", cell: (one) => directionsInWords(one.directions) || "None" },
                   ]} />
               )}
             </Section>
-            <Section title="Retention" about="The longest rule that fits counts. Mail that no rule fits stays for ever." add="Add a rule" onAdd={() => setRetention({})}>
-              {all.length === 0 ? <Text c="dimmed">All mail stays for ever.</Text> : (
-                <Listing label="Retention" rows={all} rowKey={(one) => all.indexOf(one)} onOpen={full ? (one) => setRetention({ one }) : undefined}
+            <Section title="Retention rules" about="If several rules match, the longest period applies. Mail that matches no rule is kept indefinitely." add="Add a retention rule" onAdd={() => setRetention({})}>
+              {all.length === 0 ? <Text c="dimmed">All archived mail is kept indefinitely.</Text> : (
+                <Listing label="Retention rules" rows={all} rowKey={(one) => all.indexOf(one)} onOpen={full ? (one) => setRetention({ one }) : undefined}
                   columns={[
-                    { title: "Mail", cell: mailInWords },
-                    { title: "Stays", cell: (one) => (one.days ? `${one.days} days` : "For ever") },
+                    { title: "Applies to", cell: mailInWords },
+                    { title: "Retention period", cell: (one) => (one.days ? `${one.days} days` : "Unlimited") },
                   ]} />
               )}
             </Section>
@@ -75,10 +75,10 @@ function ScopeEditor({ before, close }: { before?: Scope; close: () => void }) {
   const [directions, setDirections] = useState(before?.directions ?? DIRECTIONS.map((one) => one.value));
   const save = useSave(() => replace("scopes", before, { domain: domain || null, directions }), close);
   return (
-    <Editor title="What is archived" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton what="this rule" consequence="What is in the archive stays there." onRemoved={close} remove={() => replace("scopes", before)} />}>
+    <Editor title="Archiving rule" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={before && <RemoveButton label="Delete rule" what={`for ${before.domain ?? "all domains"}`} consequence="Mail that is already archived is not affected." onRemoved={close} remove={() => replace("scopes", before)} />}>
       <DomainChoice value={domain} set={setDomain} error={save.error} />
-      <Checkbox.Group label="Mail" description="Relayed is what goes outside from somebody who is not signed on: devices, and aliases that lead outside." value={directions} onChange={setDirections}>
+      <Checkbox.Group label="Directions" description="Relayed mail goes from an unauthenticated sender to an external recipient, for example from a device or through an alias with an external target." value={directions} onChange={setDirections}>
         <Group mt="xs">{DIRECTIONS.map((one) => <Checkbox key={one.value} value={one.value} label={one.label} />)}</Group>
       </Checkbox.Group>
     </Editor>
@@ -93,12 +93,12 @@ function RetentionEditor({ before, close }: { before?: Retention; close: () => v
   const rule = { domain: domain || null, address: address.trim() || null, direction: direction || null, days: days === "" ? null : Number(days) };
   const save = useSave(() => replace("retention", before, rule), close);
   return (
-    <Editor title="Retention" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton what="this rule" consequence="If a shorter rule fits the same mail, that one counts from now on." onRemoved={close} remove={() => replace("retention", before)} />}>
+    <Editor title="Retention rule" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={before && <RemoveButton label="Delete rule" what={`for ${before.domain ?? "all domains"}`} consequence="If a rule with a shorter period matches the same mail, that rule will apply." onRemoved={close} remove={() => replace("retention", before)} />}>
       <DomainChoice value={domain} set={setDomain} error={save.error} />
-      <TextInput label="Address" description="Sender or recipient. Empty: any" value={address} error={fieldError(save.error, "address")} onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" />
+      <TextInput label="Address" description="Enter a sender or recipient, or leave empty to match all addresses." value={address} error={fieldError(save.error, "address")} onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" />
       <NativeSelect label="Direction" data={[{ value: "", label: "Any" }, ...DIRECTIONS]} value={direction} onChange={(e) => setDirection(e.currentTarget.value)} />
-      <NumberInput label="Days" description="Empty: for ever. Archived mail that is older is erased within hours, for good." allowDecimal={false} allowNegative={false} hideControls
+      <NumberInput label="Retention period (days)" description="Older archived mail is permanently deleted within hours. Leave empty to keep mail indefinitely." allowDecimal={false} allowNegative={false} hideControls
         value={days} onChange={setDays} error={fieldError(save.error, "days")} />
     </Editor>
   );

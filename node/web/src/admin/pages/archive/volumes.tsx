@@ -30,18 +30,18 @@ export function VolumesPage() {
   });
   const all = volumes.data ?? [];
   return (
-    <Page title="Volumes" about="Each store begins a volume every month, and seals it four times a day. Seals that you keep elsewhere show later that nobody has written the archive anew."
+    <Page title="Volumes" about="Each store starts a new volume every month and seals it four times a day. Keep a copy of the seals elsewhere to prove later that the archive has not been rewritten."
       actions={all.length > 0 && (
         <>
-          <Button variant="default" onClick={() => saveText("archive-seals.json", JSON.stringify(all, null, 2))}>Save the seals</Button>
-          <Button loading={check.isPending} onClick={() => check.mutate(all)}>Check all</Button>
+          <Button variant="default" onClick={() => saveText("archive-seals.json", JSON.stringify(all, null, 2))}>Download seals</Button>
+          <Button loading={check.isPending} onClick={() => check.mutate(all)}>Verify all</Button>
         </>
       )}>
       <ProblemAlert error={check.error} />
-      {check.isPending && <Text role="status">{read} of {all.reduce((sum, one) => sum + one.messages, 0)} messages are read.</Text>}
-      {check.data?.length === 0 && <Alert color="green" role="status" title="The archive is unchanged">Messages that were read: {read}</Alert>}
+      {check.isPending && <Text role="status">{read} of {all.reduce((sum, one) => sum + one.messages, 0)} messages verified.</Text>}
+      {check.data?.length === 0 && <Alert color="green" role="status" title="The archive is intact">Messages verified: {read}</Alert>}
       {check.data && check.data.length > 0 && (
-        <Alert color="red" role="alert" title="The archive is not what it was. Keep the backups that you have.">
+        <Alert color="red" role="alert" title="The archive failed verification. Do not delete your existing backups.">
           {check.data.slice(0, 100).map((problem) => <Text key={problem} size="sm" className="wrap">{problem}</Text>)}
         </Alert>
       )}
@@ -53,7 +53,7 @@ export function VolumesPage() {
               { title: "Store", cell: (one) => one.store ?? "—" },
               { title: "Messages", cell: (one) => one.messages },
               { title: "Size", cell: (one) => bytes(one.bytes) },
-              { title: "Erased by retention", cell: (one) => one.erased },
+              { title: "Deleted by retention", cell: (one) => one.erased },
               { title: "Seal", cell: (one) => one.problem ? <Text c="red" size="sm">{sentence(one.problem)}</Text> : one.seal ? `At record ${one.seal.number}` : "None yet" },
             ]} />
         )}

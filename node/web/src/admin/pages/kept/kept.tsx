@@ -36,18 +36,18 @@ export function KeptPage() {
     refetchInterval: (now) => (now.state.data?.items.some((one) => one.successor) ? 1000 : false),
   });
   return (
-    <Page title="Kept mailboxes" about="The mailboxes of users who were removed. They get no mail, are in backups, and stay until they are given away or erased.">
+    <Page title="Retained mailboxes" about="These are the mailboxes of deleted users. They receive no mail, are included in backups, and are retained until you transfer or delete them.">
       <TextInput type="search" aria-label="Search" placeholder="Search" maw={420} value={search} onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
       <Loaded query={list}>
-        {({ items, total }) => total === 0 ? <Empty title={words ? "Nothing was found" : "No mailbox is kept"} /> : (
+        {({ items, total }) => total === 0 ? <Empty title={words ? "Nothing matches" : "There are no retained mailboxes"} /> : (
           <>
-            <Listing label="Kept mailboxes" rows={items} rowKey={(one) => one.id} onOpen={rights.changeAccounts ? setOpened : undefined}
+            <Listing label="Retained mailboxes" rows={items} rowKey={(one) => one.id} onOpen={rights.changeAccounts ? setOpened : undefined}
               columns={[
                 { title: "Mailbox", cell: (one) => one.mail },
-                { title: "Name", cell: (one) => (one.removed ? one.display_name || "—" : "not known; the address is a guess") },
-                { title: "Removed", cell: (one) => (one.removed ? when(one.removed) : "—") },
-                { title: "Size", cell: (one) => (one.messages == null ? "its store does not answer" : `${bytes(one.bytes)}, ${one.messages.toLocaleString()} items`) },
-                { title: "State", cell: (one) => <State kept={one} /> },
+                { title: "Name", cell: (one) => (one.removed ? one.display_name || "—" : "unknown (the address is inferred)") },
+                { title: "User deleted", cell: (one) => (one.removed ? when(one.removed) : "—") },
+                { title: "Size", cell: (one) => (one.messages == null ? "store not responding" : `${bytes(one.bytes)}, ${one.messages.toLocaleString()} items`) },
+                { title: "Status", cell: (one) => <State kept={one} /> },
               ]} />
             <Pages total={total} size={SIZE} page={page} onPage={setPage} />
           </>
@@ -59,8 +59,8 @@ export function KeptPage() {
 }
 
 function State({ kept: { successor, held } }: { kept: Kept }) {
-  if (successor) return <Text size="sm" c={successor.problem ? "red" : undefined}>goes to {successor.name}{successor.problem && `, but ${successor.problem}`}</Text>;
-  return <Badge color="gray" variant="light">{held ? "under a hold" : "kept"}</Badge>;
+  if (successor) return <Text size="sm" c={successor.problem ? "red" : undefined}>being transferred to {successor.name}{successor.problem && `; stalled: ${successor.problem}`}</Text>;
+  return <Badge color="gray" variant="light">{held ? "on legal hold" : "retained"}</Badge>;
 }
 
 function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
@@ -69,16 +69,16 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
   return (
     <Editor title={kept.mail} opened onClose={close} keep
       extra={!kept.held && (
-        <RemoveButton label="Erase" what={`the mailbox of ${kept.mail}`} onRemoved={close} remove={() => api("delete", "/kept-mailboxes/{id}", { at: { id: kept.id } })}
-          consequence="All its mail, calendars and contacts go for good. Only backups and the archive still have them." />
+        <RemoveButton label="Delete mailbox" what={kept.mail} onRemoved={close} remove={() => api("delete", "/kept-mailboxes/{id}", { at: { id: kept.id } })}
+          consequence="All mail, calendars and contacts in this mailbox will be permanently deleted. Copies remain only in backups and the archive." />
       )}>
-      {kept.held && <Alert color="blue" role="note">A hold lies on this mail. Until it is lifted, the mailbox is neither erased nor given to another user.</Alert>}
+      {kept.held && <Alert color="blue" role="note">This mailbox is on legal hold. It cannot be deleted or transferred until the hold is released.</Alert>}
       <Tabs value={tab} onChange={setTab} keepMounted={false}>
         <Tabs.List>
-          <Tabs.Tab value="give">Give to a user</Tabs.Tab>
-          <Tabs.Tab value="revive">Make the user again</Tabs.Tab>
-          <Tabs.Tab value="read">Read</Tabs.Tab>
-          <Tabs.Tab value="bin">Deleted items</Tabs.Tab>
+          <Tabs.Tab value="give">Transfer</Tabs.Tab>
+          <Tabs.Tab value="revive">Restore user</Tabs.Tab>
+          <Tabs.Tab value="read">View messages</Tabs.Tab>
+          <Tabs.Tab value="bin">Recoverable items</Tabs.Tab>
           <Tabs.Tab value="export">Export</Tabs.Tab>
         </Tabs.List>
         <Tabs.Panel value="give" pt="md" keepMounted><Give kept={kept} done={close} /></Tabs.Panel>
@@ -86,7 +86,7 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
         <Tabs.Panel value="read" pt="md"><Reader id={kept.id} /></Tabs.Panel>
         <Tabs.Panel value="bin" pt="md"><Bin home={`/users/${kept.id}`} /></Tabs.Panel>
         <Tabs.Panel value="export" pt="md">
-          <MoveOut of={`/mailboxes/${kept.id}`} title="Export" text="All mail, calendars and contacts in one ZIP file. It stands in the audit log." />
+          <MoveOut of={`/mailboxes/${kept.id}`} title="Export" text="Download the mail, calendars and contacts as one ZIP file. The export is recorded in the audit log." />
         </Tabs.Panel>
       </Tabs>
     </Editor>
@@ -98,9 +98,9 @@ function Give({ kept, done }: { kept: Kept; done: () => void }) {
   const give = useChange((mail_to: string) => api("post", "/kept-mailboxes/{id}/give", { at: { id: kept.id }, body: { mail_to } }), done);
   return (
     <Stack>
-      <Text size="sm">The user gets it as a folder with all folders below it, and its calendars and address books beside the own ones.</Text>
-      <People title="Who gets the mailbox" add="Who gets the mailbox" none="Nobody is chosen yet." kinds={["user"]} most={1} people={heir} set={setHeir} readOnly={false} />
-      <Group><Button disabled={heir.length === 0 || kept.held} loading={give.isPending} onClick={() => give.mutate(heir[0].id)}>Give the mailbox</Button></Group>
+      <Text size="sm">The mailbox becomes a folder with subfolders in the selected user’s mailbox. Its calendars and address books are added to that user’s own.</Text>
+      <People title="Selected user" add="Transfer to" none="No user selected" kinds={["user"]} most={1} people={heir} set={setHeir} readOnly={false} />
+      <Group><Button disabled={heir.length === 0 || kept.held} loading={give.isPending} onClick={() => give.mutate(heir[0].id)}>Transfer mailbox</Button></Group>
       <ProblemAlert error={give.error} />
     </Stack>
   );
@@ -112,10 +112,10 @@ function Revive({ kept, done }: { kept: Kept; done: () => void }) {
   const make = useChange(() => api("post", "/kept-mailboxes/{id}/user", { at: { id: kept.id }, body: { ...accountInput(account), password: password || null } }), done);
   return (
     <Stack>
-      <Text size="sm">A new local user has the mailbox as it is. Groups, rights, rules and further addresses of then do not come back.</Text>
-      <AccountFields form={account} set={setAccount} error={make.error} readOnly={false} nameLabel="Login name" />
+      <Text size="sm">This creates a local user with the existing mailbox. Group memberships, rights, rules and additional addresses are not restored.</Text>
+      <AccountFields form={account} set={setAccount} error={make.error} readOnly={false} nameLabel="Username" />
       <NewPassword password={password} set={setPassword} name={account.name} error={make.error} />
-      <Group><Button loading={make.isPending} onClick={() => make.mutate()}>Make the user</Button></Group>
+      <Group><Button loading={make.isPending} onClick={() => make.mutate()}>Restore user</Button></Group>
       <ProblemAlert error={make.error} />
     </Stack>
   );

@@ -23,7 +23,7 @@ export function Reader({ id }: { id: string }) {
         const folder = chosen ?? String(all[0]?.id);
         return (
           <>
-            <Select label="Folder" description="What you open here stands in the audit log." value={folder} onChange={setChosen} allowDeselect={false} searchable
+            <Select label="Folder" description="Everything that you open here is recorded in the audit log." value={folder} onChange={setChosen} allowDeselect={false} searchable
               data={all.map((one) => ({ value: String(one.id), label: `${one.name} (${one.messages})` }))} />
             <Messages key={folder} id={id} folder={folder} />
           </>
@@ -69,14 +69,14 @@ function Letter({ at, back }: { at: { id: string; folder: string; uid: number };
     <Stack>
       <Group>
         <Button variant="default" onClick={back} autoFocus>Back to the list</Button>
-        <Button component="a" variant="default" download href={`/api/v1/kept-mailboxes/${at.id}/folders/${at.folder}/${at.uid}/file`}>Save as a file</Button>
+        <Button component="a" variant="default" download href={`/api/v1/kept-mailboxes/${at.id}/folders/${at.folder}/${at.uid}/file`}>Download message</Button>
       </Group>
       <Loaded query={letter}>
         {({ subject, from, to, received, attachments, text }) => (
           <Paper withBorder p="md" className="wrap">
             <Title order={3} size="h5"><bdi>{subject || "(no subject)"}</bdi></Title>
             <Text size="sm" c="dimmed">From <bdi>{from}</bdi> to <bdi>{to}</bdi>, {when(received)}</Text>
-            {attachments.length > 0 && <Text size="sm" c="dimmed">Attached, and in the file: <bdi>{attachments.join(", ")}</bdi></Text>}
+            {attachments.length > 0 && <Text size="sm" c="dimmed">Attachments (included in the download): <bdi>{attachments.join(", ")}</bdi></Text>}
             <Text mt="md" dir="auto" style={{ whiteSpace: "pre-wrap" }}>{text}</Text>
           </Paper>
         )}

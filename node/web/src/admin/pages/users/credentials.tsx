@@ -16,18 +16,18 @@ export function Credentials({ user }: { user: Schemas["UserView"] }) {
       {(found) => (
         <>
           <Stack gap="xs">
-            <Title order={3} size="h5">Second factor</Title>
+            <Title order={3} size="h5">Two-factor authentication</Title>
             <Group justify="space-between">
-              <Text size="sm">{found.totp ? `It is on; ${found.recovery_codes} recovery codes are left.` : "It is off. Users turn it on for themselves."}</Text>
+              <Text size="sm">{found.totp ? `Enabled. Recovery codes left: ${found.recovery_codes}.` : "Not enabled. Only the user can enable it."}</Text>
               {found.totp && (
-                <RemoveButton label="Turn off" what={`the second factor of ${user.name}`} onRemoved={() => undefined}
-                  consequence="For a lost telephone without recovery codes. The password alone is then enough for the pages."
+                <RemoveButton label="Turn off" what={`two-factor authentication for ${user.name}`} onRemoved={() => undefined}
+                  consequence="Do this if the user has lost the authenticator and has no recovery codes. The password alone will then be enough to sign in to webmail and the admin console."
                   remove={() => api("delete", "/users/{id}/totp", { at })} />
               )}
             </Group>
           </Stack>
           <Stack gap="xs">
-            <Title order={3} size="h5">Application passwords</Title>
+            <Title order={3} size="h5">App passwords</Title>
             <AppPasswords passwords={found.app_passwords} login={user.mail || user.name}
               make={({ name, services }) => api("post", "/users/{id}/app-passwords", { at, body: { name, services } })}
               revoke={(credential) => api("delete", "/users/{id}/app-passwords/{credential}", { at: { ...at, credential } })} />

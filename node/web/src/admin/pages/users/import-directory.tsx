@@ -14,8 +14,8 @@ export function FromDirectory({ take, close }: { take: (name: string, found: Sch
     onSuccess: (found) => take(directory.directory_domain.trim(), found),
   });
   return (
-    <Editor title="Take the users of a directory once" opened onClose={close} busy={read.isPending} error={read.error} save="Read it" onSave={() => read.mutate()}>
-      <Text size="sm">They become users of this cluster, with passwords of their own; what changes in the directory later is not followed. To keep them current, add it on the page Directories instead.</Text>
+    <Editor title="One-time import from a directory" opened onClose={close} busy={read.isPending} error={read.error} save="Read directory" onSave={() => read.mutate()}>
+      <Text size="sm">The users are created as local users with their own passwords. Later changes in the directory are not synchronised. To keep users synchronised, add the directory under Authentication › Directories instead.</Text>
       <DirectoryFields form={directory} set={setDirectory} readOnly={false} error={read.error} />
     </Editor>
   );

@@ -24,9 +24,9 @@ const MOST = 100;
 
 const STATES: Record<Row["state"], [string, string]> = {
   new: ["new", "blue"],
-  made: ["made", "green"],
-  exists: ["there already", "gray"],
-  bad: ["cannot be made", "red"],
+  made: ["created", "green"],
+  exists: ["already present", "gray"],
+  bad: ["invalid", "red"],
 };
 
 const KINDS: [Row["kind"], string][] = [["user", "users"], ["group", "groups"], ["alias", "aliases"]];
@@ -65,7 +65,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
   const passwords = rows.filter((row) => row.password);
   const unsaved = passwords.length > 0 && !saved;
   useBlocker({
-    shouldBlockFn: () => (unsaved || make.isPending) && !window.confirm(unsaved ? "The generated passwords were not saved, and cannot be shown again. Leave all the same?" : "Users are being made. Leave all the same?"),
+    shouldBlockFn: () => (unsaved || make.isPending) && !window.confirm(unsaved ? "The generated passwords have not been downloaded and cannot be shown again. Leave anyway?" : "The import is still running. Leave anyway?"),
     enableBeforeUnload: () => unsaved || make.isPending,
   });
   const save = () => {
@@ -79,22 +79,22 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
     <Stack>
       {(make.isPending || done.size > 0) && (
         <div>
-          <Progress value={all ? (done.size / all) * 100 : 100} aria-label="Progress of the import" />
-          <Text size="sm" c="dimmed" mt={4} role="status" className="number">{done.size} of {all} lines are done</Text>
+          <Progress value={all ? (done.size / all) * 100 : 100} aria-label="Import progress" />
+          <Text size="sm" c="dimmed" mt={4} role="status" className="number">{done.size} of {all} lines processed</Text>
         </div>
       )}
       <ProblemAlert error={make.error} />
-      {ended && <Alert color="green" variant="light" role="status" title={`${counted(made)} ${made.length === 1 ? "was" : "were"} made`} />}
+      {ended && <Alert color="green" variant="light" role="status" title={`${counted(made)} ${made.length === 1 ? "was" : "were"} created`} />}
       {passwords.length > 0 && (
-        <Alert color="yellow" variant="light" title="Generated passwords: only now">
-          <Text size="sm" mb="xs">They are on this page until you leave it, and nowhere else. Hand them out, then remove the file.</Text>
-          <Button variant="default" onClick={save}>{saved ? "Save them again" : `Save names and passwords (${passwords.length})`}</Button>
+        <Alert color="yellow" variant="light" title="Download the generated passwords now">
+          <Text size="sm" mb="xs">The passwords cannot be retrieved after you leave this page. Give them to the users, then delete the file.</Text>
+          <Button variant="default" onClick={save}>{saved ? "Download again" : `Download names and passwords (${passwords.length})`}</Button>
         </Alert>
       )}
       {!ended && (
         <Group>
           <Button onClick={() => make.mutate()} loading={make.isPending} disabled={waiting.length === 0 || props.undecided}>
-            {waiting.length === 0 ? "There is nobody to make" : `Make ${counted(rows.filter((row) => row.state === "new"))}`}
+            {waiting.length === 0 ? "Nothing to import" : `Create ${counted(rows.filter((row) => row.state === "new"))}`}
           </Button>
         </Group>
       )}
@@ -111,24 +111,24 @@ function Rows({ rows }: { rows: Row[] }) {
   // a choice that no line has any more shows all
   const chosen = states.find((state) => state === shown);
   const found = chosen ? rows.filter((row) => row.state === chosen) : rows;
-  if (rows.length === 0) return <Empty title="The table has no lines below the first" />;
+  if (rows.length === 0) return <Empty title="The file has no data after the header line" />;
   return (
     <Stack>
       {states.length > 1 && (
         <Chip.Group value={chosen ?? "all"} onChange={(value) => { setShown(value); setPage(1); }}>
-          <Group gap="xs" role="radiogroup" aria-label="Which lines">
+          <Group gap="xs" role="radiogroup" aria-label="Filter by status">
             <Chip value="all">All {rows.length}</Chip>
             {states.map((state) => <Chip key={state} value={state}>{`${count(state)} ${STATES[state][0]}`}</Chip>)}
           </Group>
         </Chip.Group>
       )}
-      <Listing label="Lines of the table" rows={found.slice((page - 1) * SIZE, page * SIZE)} rowKey={(row) => row.line}
+      <Listing label="Lines of the import file" rows={found.slice((page - 1) * SIZE, page * SIZE)} rowKey={(row) => row.line}
         columns={[
           { title: "Name", cell: (row) => row.name || "—" },
           { title: "Full name", cell: (row) => row.display_name || "—" },
-          ...(rows.some((row) => row.kind !== "user") ? [{ title: "Kind", cell: (row: Row) => row.kind }] : []),
+          ...(rows.some((row) => row.kind !== "user") ? [{ title: "Type", cell: (row: Row) => row.kind }] : []),
           { title: "Line", cell: (row) => row.line },
-          { title: "State", cell: (row) => <Badge color={STATES[row.state][1]} variant="light">{STATES[row.state][0]}</Badge> },
+          { title: "Status", cell: (row) => <Badge color={STATES[row.state][1]} variant="light">{STATES[row.state][0]}</Badge> },
           { title: "Problem", cell: (row) => (row.problem ? sentence(row.problem) : "—") },
         ]} />
       <Pages total={found.length} size={SIZE} page={page} onPage={setPage} />

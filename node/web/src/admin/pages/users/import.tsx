@@ -32,7 +32,7 @@ const CHARSETS: Record<string, string> = {
 
 /** The text of a table, whatever it was saved in. */
 async function textOf(file: File, charset?: string): Promise<Schemas["TableText"]> {
-  if (file.size > LARGEST) throw new Problem(0, "large", "The file is larger than 1 MB.", "Divide the table, with the first line in each part.");
+  if (file.size > LARGEST) throw new Problem(0, "large", "The file is larger than 1 MB.", "Split it into several files, and repeat the header line in each.");
   return request("post", `/users/import/text${charset ? `?charset=${encodeURIComponent(charset)}` : ""}`, file.slice());
 }
 
@@ -66,14 +66,14 @@ export function ImportPage() {
   };
   const take = (name: string, { tables, notes, disabled }: Schemas["DirectoryTable"]) => {
     setAsking(false);
-    const leftOut = disabled > 0 ? [`${disabled} users are disabled in the directory and left out.`] : [];
+    const leftOut = disabled > 0 ? [`${disabled} users were skipped because they are disabled in the directory.`] : [];
     setFile({ name, tables, at: performance.now(), notes: [...notes, ...leftOut] });
   };
   return (
-    <Page title="Import users" about="Makes local users from a table. Nothing is written before you have seen what becomes of each line."
+    <Page title="Import users" about="Create local users from a CSV file. You see a preview of every line before anything is created."
       actions={!begun && <>
         {rights.full && <Button variant="default" onClick={() => setAsking(true)}>From a directory</Button>}
-        <FileButton onChange={(chosen) => void choose(chosen)} inputProps={{ "aria-label": "Table of users" }}>
+        <FileButton onChange={(chosen) => void choose(chosen)} inputProps={{ "aria-label": "User import file" }}>
           {(props) => <Button {...props} variant={file ? "default" : "filled"}>{file ? "Choose another file" : "Choose a file"}</Button>}
         </FileButton>
       </>}>
@@ -92,11 +92,11 @@ function Saved({ of, read }: { of: NonNullable<Origin["saved"]>; read: (charset:
   return (
     <Stack gap="xs">
       {undecided && (
-        <Alert color="yellow" variant="light" title="It is not certain how this file was saved: which names are right?">
+        <Alert color="yellow" variant="light" title="The character encoding could not be detected. Select the sample that is spelled correctly.">
           <Group>{of.doubt.map((one) => <Button key={one.charset} variant="default" onClick={() => read(one.charset)}>{one.sample}</Button>)}</Group>
         </Alert>
       )}
-      <Select label="Saved as" description="Choose another if letters in names are wrong" allowDeselect={false} maw={420} value={undecided ? null : of.charset} placeholder="not certain"
+      <Select label="Character encoding" description="Select another encoding if names contain wrong characters." allowDeselect={false} maw={420} value={undecided ? null : of.charset} placeholder="not detected"
         onChange={(value) => value && read(value)} data={Object.entries(known).map(([value, label]) => ({ value, label }))} />
     </Stack>
   );
@@ -106,15 +106,15 @@ function Explanation() {
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
-        <Text>Save the table of a spreadsheet as CSV, or take the list of users that Microsoft 365, Google Workspace or Exchange exports. A line names the columns, in any order:</Text>
+        <Text>Save a spreadsheet as CSV, or use a user list exported from Microsoft 365, Google Workspace or Exchange. A header line names the columns, in any order:</Text>
         <Code block className="pre">{EXAMPLE}</Code>
         <Text size="sm">
-          Only Name is needed. There may also be Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone and
-          PostalAddress. Lists within a field are divided by commas. Users that are there already are passed over, so the same file can be sent again.
+          Only Name is required. Other optional columns are Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone and
+          PostalAddress. Separate multiple values in a field with commas. Existing users are skipped, so you can import the same file again.
         </Text>
         <Text size="sm">
-          Groups and aliases come the same way, after their users: from a table with a column Members or Target, Kerio's users.cfg, what Zimbra's zmprov prints, or
-          aliases and virtual of Postfix. Dovecot's passwd-file is read too.
+          Import groups and aliases in the same way, after their users. You can use a CSV file with a Members or Target column, Kerio's users.cfg, the output of Zimbra's zmprov, or
+          Postfix's aliases and virtual files. Dovecot's passwd-file is also supported.
         </Text>
       </Stack>
     </Paper>
@@ -131,9 +131,9 @@ function Tables({ of, onBegin }: { of: Origin; onBegin: () => void }) {
   };
   return (
     <Stack>
-      {of.notes.length > 0 && <Alert color="yellow" variant="light" title="What stands out"><List size="sm">{of.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
+      {of.notes.length > 0 && <Alert color="yellow" variant="light" title="Warnings"><List size="sm">{of.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
       {of.tables.length > 1 && (
-        <Select label="Part" description="There are too many users for one table: make those of each part" allowDeselect={false} maw={420} value={String(part)} onChange={(value) => go(Number(value))}
+        <Select label="Batch" description="There are too many users for one import. Import each batch separately." allowDeselect={false} maw={420} value={String(part)} onChange={(value) => go(Number(value))}
           data={of.tables.map((_, at) => ({ value: String(at), label: `${at + 1} of ${of.tables.length}` }))} />
       )}
       {of.tables.length === 0 && <Empty title="There are no users" />}
@@ -170,16 +170,16 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
           <Select label="Template" placeholder="none" clearable data={templates.map((one) => ({ value: one.id, label: one.name }))} value={template} onChange={setTemplate} disabled={begun} />
         )}
       </Group>
-      <Switch label="Generate passwords for those who have none in the table" description="You can save them once they are made. Without a password nobody can sign on with one." checked={generate}
+      <Switch label="Generate passwords for users who have none in the file" description="You can download the passwords after the import. Otherwise these users cannot sign in with a password until you set one." checked={generate}
         disabled={begun} onChange={(e) => setGenerate(e.currentTarget.checked)} />
-      <Switch label="Make the groups that the column Groups names, if they are not there" checked={groups} disabled={begun} onChange={(e) => setGroups(e.currentTarget.checked)} />
+      <Switch label="Create missing groups that are named in the Groups column" checked={groups} disabled={begun} onChange={(e) => setGroups(e.currentTarget.checked)} />
       <Loaded query={checked}>
         {(report) => (
           <>
             {report.unknown_columns.length > 0 && (
-              <Alert color="yellow" variant="light" title="Some columns are not known and not read">{report.unknown_columns.join(", ")}</Alert>
+              <Alert color="yellow" variant="light" title="These unknown columns are ignored">{report.unknown_columns.join(", ")}</Alert>
             )}
-            {report.notes.length > 0 && <Alert color="yellow" variant="light" title="What stands out"><List size="sm">{report.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
+            {report.notes.length > 0 && <Alert color="yellow" variant="light" title="Warnings"><List size="sm">{report.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
             <ImportRun key={`${domain}-${template}-${groups}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
           </>
         )}

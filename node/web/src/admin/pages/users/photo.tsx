@@ -12,7 +12,7 @@ const LARGEST = 100 * 1024;
 /** Any picture as a small JPEG. */
 async function small(file: File): Promise<Blob> {
   const picture = await createImageBitmap(file).catch(() => {
-    throw new Problem(0, "picture", "This is no picture that the browser knows.", "Choose a JPEG or PNG.");
+    throw new Problem(0, "picture", "The browser cannot read this file as an image.", "Choose a JPEG or PNG file.");
   });
   const scale = Math.min(1, SIDE / Math.max(picture.width, picture.height));
   const canvas = document.createElement("canvas");
@@ -29,7 +29,7 @@ async function small(file: File): Promise<Blob> {
     const jpeg = await new Promise<Blob | null>((done) => canvas.toBlob(done, "image/jpeg", quality));
     if (jpeg && jpeg.size <= LARGEST) return jpeg;
   }
-  throw new Problem(0, "picture", "The photo cannot be made small enough.", "Choose another one.");
+  throw new Problem(0, "picture", "The photo cannot be compressed to 100 KB.", "Choose another photo.");
 }
 
 /** The photo that the address book shows; takes effect at once. */

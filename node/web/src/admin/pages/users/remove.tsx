@@ -12,23 +12,23 @@ export function RemoveUser({ user, onRemoved }: { user: User; onRemoved: () => v
   const [mailbox, setMailbox] = useState("keep");
   const [heir, setHeir] = useState<Chosen[]>([]);
   const remove = async () => {
-    if (mailbox === "move" && heir.length === 0) throw new Error("Choose who gets the mailbox.");
+    if (mailbox === "move" && heir.length === 0) throw new Error("Select the user who receives the mailbox.");
     const query = { remove_mailbox: mailbox === "remove", mail_to: mailbox === "move" ? heir[0]?.id : undefined };
     await api("delete", "/users/{id}", { at: { id: user.id }, query });
   };
   return (
-    <RemoveButton what={user.mail || user.name} onRemoved={onRemoved} remove={remove}
+    <RemoveButton label="Delete user" what={user.mail || user.name} onRemoved={onRemoved} remove={remove}
       consequence={<Stack>
-        <Text>The user can no longer sign on.</Text>
-        <Radio.Group label="The mailbox" value={mailbox} onChange={setMailbox}>
+        <Text>The user will no longer be able to sign in.</Text>
+        <Radio.Group label="Mailbox" value={mailbox} onChange={setMailbox}>
           <Stack gap="xs" mt="xs">
-            <Radio value="keep" label="Keep it" description="Under People › Kept mailboxes it can be read, given away, exported or erased later." />
-            <Radio value="move" label="Give it to another user" description="As a folder with all folders below it. The account goes when all messages are there." />
-            <Radio value="remove" label="Remove it with all messages" description="For good." />
+            <Radio value="keep" label="Retain the mailbox" description="You can read, transfer, export or delete it later under Accounts › Retained mailboxes." />
+            <Radio value="move" label="Transfer the mailbox to another user" description="It becomes a folder with subfolders in that user’s mailbox. The account is deleted when the transfer is complete." />
+            <Radio value="remove" label="Delete the mailbox and all its messages" description="This cannot be undone." />
           </Stack>
         </Radio.Group>
         {mailbox === "move" && (
-          <People title="Who gets the mailbox" add="Who gets the mailbox" none="Nobody is chosen yet." kinds={["user"]} most={1} self={user.id}
+          <People title="Selected user" add="Transfer to" none="No user selected" kinds={["user"]} most={1} self={user.id}
             people={heir} set={setHeir} readOnly={false} />
         )}
       </Stack>} />
@@ -41,11 +41,11 @@ export function Successor({ user }: { user: User }) {
   if (!successor) return null;
   const there = Math.max(0, successor.messages - (user.used_items ?? successor.messages));
   return (
-    <Alert color={successor.problem ? "red" : "blue"} title="This user is being removed" role="status">
+    <Alert color={successor.problem ? "red" : "blue"} title="This user is being deleted" role="status">
       <Text size="sm">
-        {successor.name} gets the mailbox as the folder “{successor.folder}”: {there.toLocaleString()} of {successor.messages.toLocaleString()} messages are there.
+        The mailbox is being transferred to the folder “{successor.folder}” of {successor.name}: {there.toLocaleString()} of {successor.messages.toLocaleString()} messages transferred.
       </Text>
-      {successor.problem && <Text size="sm">It does not go on: {successor.problem}</Text>}
+      {successor.problem && <Text size="sm">The transfer is stalled: {successor.problem}</Text>}
     </Alert>
   );
 }

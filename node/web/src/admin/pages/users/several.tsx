@@ -10,11 +10,11 @@ import { RIGHTS } from "../../../shared/session";
 type User = Schemas["UserView"];
 type Change = Schemas["UserChange"];
 
-const SAME = "as it is";
+const SAME = "no change";
 
 /** Fields of the person that several have in common. */
 const COMMON: [string, string][] = [
-  ["title", "Job title"], ["department", "Department"], ["company", "Company"], ["office", "Office"], ["phone", "Telephone"], ["fax", "Fax"],
+  ["title", "Job title"], ["department", "Department"], ["company", "Company"], ["office", "Office"], ["phone", "Phone"], ["fax", "Fax"],
 ];
 
 /** What the form holds; `null` and empty texts leave everybody as he is. */
@@ -95,17 +95,17 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
     <Select label={label} placeholder={SAME} clearable value={value} onChange={choose} data={[{ value: "yes", label: yes }, { value: "no", label: no }]} />
   );
   return (
-    <Editor title={left.length === 1 ? "Change 1 user" : `Change ${left.length} users`} opened onClose={() => { if (!busy) close(); }} busy={busy} onSave={() => void save()}
+    <Editor title={left.length === 1 ? "Edit 1 user" : `Edit ${left.length} users`} opened onClose={() => { if (!busy) close(); }} busy={busy} onSave={() => void save()}
       save={failed.length > 0 ? "Try again" : "Save"}>
-      <Text size="sm">What is left empty stays as it is.</Text>
+      <Text size="sm">Fields that you leave empty are not changed.</Text>
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
-        {yesNo("Sign-on", form.enabled, (enabled) => set({ enabled }), "Enabled", "Disabled")}
-        {form.enabled === "no" && <TextInput label="Disabled because" value={form.because} onChange={(e) => set({ because: e.currentTarget.value })} />}
-        {yesNo("Address book", form.published, (published) => set({ published }), "Shown", "Not shown")}
-        {yesNo("Password", form.mustChange, (mustChange) => set({ mustChange }), "Must choose another one", "Need not choose another one")}
-        <Select label="May administer" placeholder={SAME} clearable data={RIGHTS} value={form.rights} onChange={(rights) => set({ rights })} />
-        <NumberInput label="Largest mailbox in MB" description="0 is unlimited" placeholder={SAME} value={form.quota} onChange={(quota) => set({ quota })} min={0} />
-        <NumberInput label="Most messages" description="0 is unlimited" placeholder={SAME} value={form.items} onChange={(items) => set({ items })} min={0} allowDecimal={false} />
+        {yesNo("Account status", form.enabled, (enabled) => set({ enabled }), "Enabled", "Disabled")}
+        {form.enabled === "no" && <TextInput label="Reason for disabling" value={form.because} onChange={(e) => set({ because: e.currentTarget.value })} />}
+        {yesNo("Global address list", form.published, (published) => set({ published }), "Shown", "Hidden")}
+        {yesNo("Password", form.mustChange, (mustChange) => set({ mustChange }), "Require a change at next sign-in", "Do not require a change")}
+        <Select label="Admin role" placeholder={SAME} clearable data={RIGHTS} value={form.rights} onChange={(rights) => set({ rights })} />
+        <NumberInput label="Mailbox quota (MB)" description="0 means unlimited." placeholder={SAME} value={form.quota} onChange={(quota) => set({ quota })} min={0} />
+        <NumberInput label="Maximum number of messages" description="0 means unlimited." placeholder={SAME} value={form.items} onChange={(items) => set({ items })} min={0} allowDecimal={false} />
         {COMMON.map(([field, label]) => (
           <TextInput key={field} label={label} placeholder={SAME} value={form.person[field] ?? ""}
             onChange={(e) => set({ person: { ...form.person, [field]: e.currentTarget.value } })} />
@@ -113,8 +113,8 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
         <TextInput label="Description" placeholder={SAME} value={form.description} onChange={(e) => set({ description: e.currentTarget.value })} />
       </SimpleGrid>
       <Stack>
-        <People title="Comes into" add="Put into a group" none="No group" kinds={["group"]} people={form.join} set={(join) => set({ join })} readOnly={busy} />
-        <People title="Goes out of" add="Take out of a group" none="No group" kinds={["group"]} people={form.leave} set={(leave) => set({ leave })} readOnly={busy} />
+        <People title="Groups to join" add="Add to a group" none="No groups selected" kinds={["group"]} people={form.join} set={(join) => set({ join })} readOnly={busy} />
+        <People title="Groups to leave" add="Remove from a group" none="No groups selected" kinds={["group"]} people={form.leave} set={(leave) => set({ leave })} readOnly={busy} />
       </Stack>
       {failed.length > 0 && !busy && (
         <Alert color="red" variant="light" role="alert" title={`${failed.length === 1 ? "1 user was" : `${failed.length} users were`} not changed${users.length > failed.length ? "; all others were" : ""}`}>
@@ -125,8 +125,8 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
       )}
       {busy && (
         <div>
-          <Progress value={(tried / left.length) * 100} aria-label="Progress of the change" />
-          <Text size="sm" c="dimmed" mt={4} role="status">{tried} of {left.length} are done</Text>
+          <Progress value={(tried / left.length) * 100} aria-label="Update progress" />
+          <Text size="sm" c="dimmed" mt={4} role="status">{tried} of {left.length} processed</Text>
         </div>
       )}
     </Editor>

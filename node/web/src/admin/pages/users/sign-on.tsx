@@ -46,27 +46,27 @@ export function SignOn({ user, form, set, error }: { user: User; form: SignOnFor
   const signOut = useMutation({ mutationFn: () => api("post", "/users/{id}/sign-out", { at }) });
   return (
     <Stack>
-      <Switch label="May sign on" checked={form.enabled ?? user.enabled} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
-      {!user.enabled && <Text size="sm" c="dimmed">Disabled because: {user.disabled_because}</Text>}
+      <Switch label="Account enabled" checked={form.enabled ?? user.enabled} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
+      {!user.enabled && <Text size="sm" c="dimmed">Reason for disabling: {user.disabled_because}</Text>}
       <LeaverMail of={{ user: user.id }} />
       {user.mapped ? (
-        <Text size="sm">The password lives in the external directory. Names: {[...user.login_names, ...user.principals].join(", ") || "—"}</Text>
+        <Text size="sm">The password is managed in the external directory. Sign-in names: {[...user.login_names, ...user.principals].join(", ") || "—"}</Text>
       ) : user.purpose === "person" && (
         <Stack gap="xs">
           <NewPassword password={form.password} set={(password) => set({ ...form, password })} name={user.name} error={error}
             description={user.has_password ? "Leave this field empty to keep the current password." : undefined} />
           {(user.has_password || form.password !== "") && (
-            <Switch label="Must choose a new password at the next sign-on" description="The pages ask for it; mail programs are refused until then."
+            <Switch label="Require password change at next sign-in" description="The user must change the password in a browser. Until then, mail clients cannot sign in with it."
               checked={form.mustChange ?? user.must_change_password} onChange={(e) => set({ ...form, mustChange: e.currentTarget.checked })} />
           )}
         </Stack>
       )}
       <Group>
-        <Button variant="default" loading={unlock.isPending} onClick={() => unlock.mutate()}>End a lock-out</Button>
-        <Button variant="default" loading={signOut.isPending} onClick={() => signOut.mutate()}>Sign off everywhere</Button>
+        <Button variant="default" loading={unlock.isPending} onClick={() => unlock.mutate()}>Unlock account</Button>
+        <Button variant="default" loading={signOut.isPending} onClick={() => signOut.mutate()}>Sign out everywhere</Button>
       </Group>
       {unlock.isSuccess && <Text size="sm" role="status">The account is not locked out.</Text>}
-      {signOut.isSuccess && <Text size="sm" role="status">All sessions of the user have ended, on the pages and in mail programs.</Text>}
+      {signOut.isSuccess && <Text size="sm" role="status">The user has been signed out of all browsers and mail clients.</Text>}
       <ProblemAlert error={unlock.error ?? signOut.error} />
       <Credentials user={user} />
       <Text size="sm" c="dimmed">Created {when(user.created)}, changed {when(user.changed)}</Text>

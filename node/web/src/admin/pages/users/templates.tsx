@@ -26,20 +26,20 @@ export function TemplatesPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ template?: Template } | null>(null);
   return (
-    <Page title="Templates" about="What new users have in common. Users that were made from a template do not change with it."
+    <Page title="Templates" about="A template provides default values for new users. Changing it does not affect existing users."
       actions={rights.full && <Button onClick={() => setOpened({})}>Add a template</Button>}>
       <Loaded query={templates}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="There are no templates yet">With one, new users get groups, limits and addresses by themselves.</Empty>
+            <Empty title="There are no templates yet">A template assigns groups, limits and addresses to new users automatically.</Empty>
           ) : (
             <Sortable label="Templates" rows={found} rowKey={(one) => one.id} onOpen={(template) => setOpened({ template })}
               columns={[
                 { title: "Template", cell: (one) => one.name, by: true },
                 { title: "Groups", cell: (one) => one.group_names.filter(Boolean).join(", ") || "—", by: true },
-                { title: "Largest mailbox", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—"), by: (one) => (one.quota_bytes === 0 ? Number.MAX_SAFE_INTEGER : one.quota_bytes) },
+                { title: "Mailbox quota", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—"), by: (one) => (one.quota_bytes === 0 ? Number.MAX_SAFE_INTEGER : one.quota_bytes) },
                 { title: "Addresses", cell: (one) => one.addresses.join(", ") || "—" },
-                { title: "Administers", cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)), by: true },
+                { title: "Admin role", cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)), by: true },
               ]} />
           )
         }
@@ -81,26 +81,26 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
     <Editor title={before?.name ?? "Add a template"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton what={before.name} consequence="Users that were made from it stay as they are." onRemoved={close}
+        <RemoveButton label="Delete template" what={before.name} consequence="Users who were created from this template are not affected." onRemoved={close}
           remove={() => api("delete", "/templates/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
         <TextInput label="Name" required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} data-autofocus />
-        <TextInput label="Description" description="Copied to the users" value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)}
+        <TextInput label="Description" description="This description is copied to new users." value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)}
           error={fieldError(save.error, "description")} />
         {domains.length > 1 && (
-          <Select label="Only for users of" placeholder="any domain" clearable value={domain} onChange={setDomain} disabled={readOnly}
+          <Select label="Restrict to domain" placeholder="any domain" clearable value={domain} onChange={setDomain} disabled={readOnly}
             data={domains.map((one) => ({ value: one.id, label: one.name }))} />
         )}
-        <GroupChoice label="Groups" description="Local groups that the users become members of" groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
-        <Textarea label="Further addresses" description="Patterns with {name}, {given} and {surname}, such as {given}.{surname}; one in each line" value={addresses} readOnly={readOnly}
+        <GroupChoice label="Groups" description="New users are added to these local groups." groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
+        <Textarea label="Additional addresses" description="One pattern per line, using {name}, {given} and {surname}. Example: {given}.{surname}" value={addresses} readOnly={readOnly}
           autosize minRows={1} onChange={(e) => setAddresses(e.currentTarget.value)} error={fieldError(save.error, "addresses")} autoCapitalize="none" spellCheck={false} />
-        <NumberInput label="Largest mailbox in MB" description="0 is unlimited" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly} />
-        <NumberInput label="Most messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
-        <NumberInput label="Largest message to send in MB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
-        <Switch label="Mail of the own domain only" description="Neither send to others nor get mail from them" checked={inside} disabled={readOnly}
+        <NumberInput label="Mailbox quota (MB)" description="0 means unlimited." placeholder="default" value={quota} onChange={setQuota} min={0} readOnly={readOnly} />
+        <NumberInput label="Maximum number of messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
+        <NumberInput label="Maximum outgoing message size (MB)" placeholder="default" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
+        <Switch label="Restrict mail to the user’s own domain" description="The user cannot send mail to other domains or receive mail from them." checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
-        <Select label="May administer" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
+        <Select label="Admin role" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
       </Stack>
     </Editor>

@@ -33,19 +33,19 @@ export function UsersPage() {
   return (
     <AccountsPage<User>
       title="Users"
-      about="Everybody with a mailbox. Users of an external directory appear here by themselves."
+      about="Every user has a mailbox. Users from an external directory are added automatically."
       kind="users"
       add="Add a user"
       more={<ImportLinks />}
-      filter={`Not signed on for ${IDLE} days`}
+      filter={`No sign-in for ${IDLE} days`}
       load={(query, idle) => api("get", "/users", { query: { ...query, idle_days: idle ? IDLE : undefined } })}
       columns={[
         { title: "Name", cell: (user) => user.display_name || user.name, by: "display_name" },
         { title: "Address", cell: (user) => user.mail, by: "mail" },
-        { title: "Kind", cell: (user) => (user.mapped ? "Directory" : "Local"), by: "origin" },
-        { title: "State", cell: (user) => <StateBadge user={user} />, by: "state" },
-        { title: "Last sign-on", cell: (user) => (user.last_sign_on ? when(user.last_sign_on) : "—"), by: "last_sign_on" },
-        { title: "Administers", cell: (user) => (user.effective_rights === "none" ? "—" : rightsLabel(user.effective_rights)), by: "rights" },
+        { title: "Source", cell: (user) => (user.mapped ? "Directory" : "Local"), by: "origin" },
+        { title: "Status", cell: (user) => <StateBadge user={user} />, by: "state" },
+        { title: "Last sign-in", cell: (user) => (user.last_sign_on ? when(user.last_sign_on) : "—"), by: "last_sign_on" },
+        { title: "Admin role", cell: (user) => (user.effective_rights === "none" ? "—" : rightsLabel(user.effective_rights)), by: "rights" },
       ]}
       editor={(opened, close) => (opened.id ? <ExistingUser id={opened.id} close={close} /> : <UserEditor close={close} />)}
       several={(chosen, close, done) => <SeveralEditor users={chosen} close={close} done={done} />}
@@ -68,7 +68,7 @@ function StateBadge({ user }: { user: User }) {
   return user.enabled ? (
     <Badge color="green" variant="light">enabled</Badge>
   ) : (
-    <Badge color="gray" variant="light" title={user.disabled_because}>{user.successor ? "being removed" : "disabled"}</Badge>
+    <Badge color="gray" variant="light" title={user.disabled_because}>{user.successor ? "being deleted" : "disabled"}</Badge>
   );
 }
 
@@ -148,25 +148,25 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
       <Tabs value={tab} onChange={(next) => { setTab(next); setVisited([...visited, next]); }} keepMounted keepMountedMode="display-none">
         <Tabs.List>
           <Tabs.Tab value="account">Account</Tabs.Tab>
-          <Tabs.Tab value="person">Person</Tabs.Tab>
+          <Tabs.Tab value="person">Contact</Tabs.Tab>
           <Tabs.Tab value="limits">Rights and limits</Tabs.Tab>
-          {before && !readOnly && <Tabs.Tab value="sign-on">Sign-on</Tabs.Tab>}
+          {before && !readOnly && <Tabs.Tab value="sign-on">Sign-in</Tabs.Tab>}
           {before && !readOnly && <Tabs.Tab value="sharing">Sharing</Tabs.Tab>}
-          {before && !readOnly && <Tabs.Tab value="bin">Deleted items</Tabs.Tab>}
-          {before && <Tabs.Tab value="clean-out">Clean-out</Tabs.Tab>}
+          {before && !readOnly && <Tabs.Tab value="bin">Recoverable items</Tabs.Tab>}
+          {before && <Tabs.Tab value="clean-out">Retention</Tabs.Tab>}
           {before && rights.full && <Tabs.Tab value="mailbox">Mailbox</Tabs.Tab>}
         </Tabs.List>
         <Tabs.Panel value="account" pt="md">
           <Stack>
-            <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Login name"
-              nameHelp={before ? "After a change the old address keeps working." : "Also the first part of the mail address."}
-              withAddresses="One in each line: a name in the same domain, or a full address. Others see the first one." />
+            <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Username"
+              nameHelp={before ? "If you rename the user, the old address keeps working." : "This is also the part of the email address before the @."}
+              withAddresses="One per line: a name in the same domain, or a full address. The first is the primary address." />
             {!before && <NewPassword password={password} set={setPassword} name={account.name} error={save.error} />}
             {!before && password !== "" && (
-              <Checkbox label="Must choose another one at the first sign-on" checked={mustChange} onChange={(e) => setMustChange(e.currentTarget.checked)} />
+              <Checkbox label="Require password change at first sign-in" checked={mustChange} onChange={(e) => setMustChange(e.currentTarget.checked)} />
             )}
             {!before && templates.length > 0 && (
-              <Select label="Template" description="For what is left empty here" placeholder="none" clearable value={template} onChange={setTemplate}
+              <Select label="Template" description="The template provides values for the fields that you leave empty." placeholder="none" clearable value={template} onChange={setTemplate}
                 data={templates.map((one) => ({ value: one.id, label: one.name }))} />
             )}
             <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
@@ -180,19 +180,19 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
         </Tabs.Panel>
         <Tabs.Panel value="limits" pt="md">
           <Stack>
-            <Select label="May administer" data={RIGHTS} value={own} allowDeselect={false} disabled={readOnly}
+            <Select label="Admin role" data={RIGHTS} value={own} allowDeselect={false} disabled={readOnly}
               onChange={(value) => setOwn((value ?? "none") as Schemas["RightsName"])} />
             {before && before.effective_rights !== before.rights && (
-              <Text size="sm" c="dimmed">With the rights of groups: {rightsLabel(before.effective_rights)}.</Text>
+              <Text size="sm" c="dimmed">Effective role, including groups: {rightsLabel(before.effective_rights)}.</Text>
             )}
-            <NumberInput label="Largest mailbox in MB" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly}
-              description={`0 is unlimited${before ? `; in use: ${bytes(before.used_bytes)} in ${before.used_items ?? "—"} messages` : ""}`} />
-            <NumberInput label="Most messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
-            <NumberInput label="Largest message to send in MB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
-            <Switch label="Mail of the own domain only" description="Neither sends to others nor gets mail from them" checked={inside} disabled={readOnly}
+            <NumberInput label="Mailbox quota (MB)" placeholder="default" value={quota} onChange={setQuota} min={0} readOnly={readOnly}
+              description={`0 means unlimited.${before ? ` Used: ${bytes(before.used_bytes)} in ${before.used_items ?? "—"} messages.` : ""}`} />
+            <NumberInput label="Maximum number of messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
+            <NumberInput label="Maximum outgoing message size (MB)" placeholder="default" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
+            <Switch label="Restrict mail to the user’s own domain" description="The user cannot send mail to other domains or receive mail from them." checked={inside} disabled={readOnly}
               onChange={(e) => setInside(e.currentTarget.checked)} />
             {before?.effective_own_domain_only && !before.own_domain_only && (
-              <Text size="sm" c="dimmed">A group that the user is in limits the mail to the own domain.</Text>
+              <Text size="sm" c="dimmed">One of the user’s groups restricts mail to the user’s own domain.</Text>
             )}
           </Stack>
         </Tabs.Panel>
@@ -205,7 +205,7 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
               <Stack gap="lg">
                 <MailFolders home={`/users/${before.id}`} kind={before.purpose} />
                 <Calendars home={`/users/${before.id}`} />
-                <MoveOut of={`/mailboxes/${before.id}`} title="Export" text="Mail, calendars and contacts in one ZIP file. The audit log says who took it." />
+                <MoveOut of={`/mailboxes/${before.id}`} title="Export" text="Download the mail, calendars and contacts as one ZIP file. The export is recorded in the audit log." />
               </Stack>
             )}
           </Tabs.Panel>
