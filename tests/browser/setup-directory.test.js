@@ -48,7 +48,7 @@ test("a new domain joins a directory by its name, an administrator and the passw
   await page.getByRole("checkbox", { name: /It is the same/ }).check({ timeout: 60_000 });
   await shot(page, "setup-directory-1-certificate");
   await look.click();
-  await page.getByText(/refuses the name or the password/).first().waitFor({ timeout: 60_000 });
+  await page.getByText(/rejected the name or password/).first().waitFor({ timeout: 60_000 });
   await shot(page, "setup-directory-2-refused");
   await page.getByLabel("Password", { exact: false }).first().fill(need("POSTHOUSE_AD_PASSWORD"));
   await look.click();

@@ -22,30 +22,35 @@ const WEAK_ALGORITHMS: [(&[u8], &str); 5] = [
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ServerCertError {
     /// No trusted CA signed the certificate.
-    #[error("is not from a trusted authority: {0}")]
+    #[error("is not issued by a trusted CA: {0}")]
     Untrusted(String),
     /// The certificate is for another host.
-    #[error("is for another name")]
+    #[error("does not match the host name")]
     NameMismatch,
     /// The certificate names its host only in the subject, which verifiers ignore.
-    #[error("has no DNS name: it names its host only as its subject")]
+    #[error(
+        "has no DNS name: the host appears only in the subject, not as a subject alternative name"
+    )]
     NoSubjectAltName,
     /// The certificate has expired or is not yet valid, according to this node's clock.
-    #[error("is not valid at this node's time")]
+    #[error("has expired or is not yet valid according to this node's clock")]
     OutsideValidity,
     /// The certificate is within its validity period, but a CA certificate in its chain is not.
-    #[error("was signed by {0}, whose own certificate is not valid at this node's time")]
+    #[error(
+        "was signed by {0}, whose own certificate has expired or is not yet valid according to \
+         this node's clock"
+    )]
     CaOutsideValidity(String),
     /// The signature algorithm allows forgery.
     #[error("is signed with {0}, which can be forged and is not accepted")]
     WeakSignature(String),
-    #[error("was revoked by its authority")]
+    #[error("was revoked by its CA")]
     Revoked,
     /// The extended key usage does not include server authentication.
-    #[error("is not made for servers: its extended key usage lacks server authentication")]
+    #[error("is not a server certificate: its extended key usage lacks server authentication")]
     WrongKeyUsage,
     /// The CA's name constraints exclude a name in the certificate (RFC 5280 §4.2.1.10).
-    #[error("has a name that its authority may not sign for (name constraints)")]
+    #[error("contains a name that its CA is not permitted to certify (name constraints)")]
     NameConstraintViolation,
     #[error("is not accepted: {0}")]
     Other(String),
@@ -65,9 +70,10 @@ impl ServerCertError {
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
                 Self::NameMismatch
             }
-            CertificateError::UnknownIssuer => Self::Untrusted("nobody knows who signed it".into()),
+            CertificateError::UnknownIssuer => Self::Untrusted("the issuer is unknown".into()),
             CertificateError::BadSignature => Self::Untrusted(
-                "the key of the authority of that name does not fit, or has less than 2048 bits"
+                "the key of the CA with that name does not match the signature, or is shorter \
+                 than 2048 bits"
                     .into(),
             ),
             CertificateError::Revoked => Self::Revoked,
@@ -104,7 +110,7 @@ impl ServerCertError {
             return Self::WeakSignature((*name).to_owned());
         }
         let bytes: String = identifier.iter().map(|byte| format!("{byte:02x}")).collect();
-        Self::Other(format!("its signature is of a kind that is not known ({bytes})"))
+        Self::Other(format!("its signature algorithm is unknown ({bytes})"))
     }
 
     /// Classifies a verifier error with the help of the chain, because the verifier does not report
@@ -141,31 +147,43 @@ impl ServerCertError {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::Untrusted(_) => {
-                "Give the certificate (PEM) of the authority that signed the controller's certificate."
+                "Provide the certificate (PEM) of the CA that signed the domain controller's \
+                 certificate."
             }
             Self::NameMismatch => {
-                "List the controller by the DNS name that is in its certificate, not by its address."
+                "Specify the domain controller by the DNS name in its certificate, not by its IP \
+                 address."
             }
             Self::NoSubjectAltName => {
-                "Give the controller a certificate with its DNS name as subject alternative name, such as one by the template Kerberos Authentication."
+                "Issue the domain controller a certificate with its DNS name as a subject \
+                 alternative name, for example from the Kerberos Authentication template."
             }
             Self::OutsideValidity => {
-                "Check the clock of this node; if it is right, the controller needs a new certificate."
+                "Check the clock of this node. If it is correct, renew the domain controller's \
+                 certificate."
             }
             Self::CaOutsideValidity(_) => {
-                "Renew the certificate of that authority, then those of the controllers, and give the authority's new certificate here."
+                "Renew the certificate of that CA, then those of the domain controllers, and \
+                 provide the new CA certificate here."
             }
             Self::WeakSignature(_) => {
-                "Let the authority sign with SHA-256: on it run `certutil -setreg ca\\csp\\CNGHashAlgorithm SHA256`, restart its service (`Restart-Service certsvc`) and renew the certificates of the controllers. Until then a controller's own certificate can be agreed to by its fingerprint."
+                "Configure the CA to sign with SHA-256: on the CA, run `certutil -setreg \
+                 ca\\csp\\CNGHashAlgorithm SHA256` and restart the service (`Restart-Service \
+                 certsvc`), then renew the certificates of the domain controllers. Until then, \
+                 you can trust a domain controller's own certificate by its fingerprint."
             }
-            Self::Revoked => "Give the controller a new certificate.",
+            Self::Revoked => "Issue the domain controller a new certificate.",
             Self::WrongKeyUsage => {
-                "Give the controller a certificate for servers, such as one by the template Domain Controller Authentication or Kerberos Authentication."
+                "Issue the domain controller a server certificate, for example from the Domain \
+                 Controller Authentication or Kerberos Authentication template."
             }
             Self::NameConstraintViolation => {
-                "Have it signed by an authority for this domain, or renew that authority's certificate with the domain among its permitted names."
+                "Obtain the certificate from a CA that may certify this domain, or renew the \
+                 CA's certificate with the domain among its permitted names."
             }
-            Self::Other(_) => "Give the controller a new certificate from the company's authority.",
+            Self::Other(_) => {
+                "Issue the domain controller a new certificate from your organisation's CA."
+            }
         }
     }
 }

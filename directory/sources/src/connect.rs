@@ -52,7 +52,7 @@ pub(crate) async fn connect(
         |cause: String| SourceError::Unreachable { host: controller.to_string(), cause };
     let response = timeout(HANDSHAKE_TIMEOUT, ldap.simple_bind(spec.bind_name.trim(), password))
         .await
-        .map_err(|_| unreachable("no answer to the sign-on in time".into()))?
+        .map_err(|_| unreachable("the LDAP bind timed out".into()))?
         .map_err(|e| unreachable(sanitize_message(&e.to_string())))?;
     match response.rc {
         code::SUCCESS => Ok(ldap),
@@ -91,23 +91,23 @@ pub(crate) async fn connect_tls(
     let (connection, ldap) =
         timeout(HANDSHAKE_TIMEOUT, LdapConnAsync::with_settings(settings, &url))
             .await
-            .map_err(|_| unreachable("no TLS in time".into()))?
+            .map_err(|_| unreachable("the TLS handshake timed out".into()))?
             .map_err(|e| tls_error(host, e))?;
     tokio::spawn(async move {
         if let Err(error) = connection.drive().await {
-            tracing::debug!(target: "debug", ?error, "connection to a directory ended");
+            tracing::debug!(target: "debug", ?error, "directory connection closed");
         }
     });
     Ok(ldap)
 }
 
 pub(crate) async fn connect_tcp(controller: &Controller) -> Result<TcpStream, SourceError> {
-    let mut cause = "it has no address".to_owned();
+    let mut cause = "the host has no IP address".to_owned();
     for address in resolve(controller).await? {
         match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => cause = format!("{address}: {error}"),
-            Err(_) => cause = format!("{address}: no connection in time"),
+            Err(_) => cause = format!("{address}: connection timed out"),
         }
     }
     Err(SourceError::Unreachable { host: controller.to_string(), cause })
@@ -119,7 +119,7 @@ fn bind_error(text: &str) -> SourceError {
     let data = text.split("data ").nth(1).and_then(|rest| rest.split([',', ' ']).next());
     SourceError::AccountRefused(
         match data {
-            Some("530" | "531") => "not at this time, or not from this host",
+            Some("530" | "531") => "sign-in is not permitted at this time or from this host",
             Some("532") => "its password has expired",
             Some("533") => "it is disabled",
             Some("701") => "it has expired",
@@ -141,7 +141,7 @@ pub fn tls_error(host: &str, error: LdapError) -> SourceError {
         LdapError::LdapResult { result } => {
             return SourceError::Tls {
                 host,
-                cause: format!("StartTLS is refused: {}", sanitize_message(&result.text)),
+                cause: format!("the server rejected StartTLS: {}", sanitize_message(&result.text)),
             };
         }
         _ => None,
@@ -173,8 +173,8 @@ mod tests {
             )
         };
         for (data, want) in [
-            ("52e", "the name or the password"),
-            ("525", "the name or the password"),
+            ("52e", "the name or password"),
+            ("525", "the name or password"),
             ("533", "disabled"),
             ("532", "password has expired"),
             ("701", "it has expired"),

@@ -120,7 +120,7 @@ impl LdapConnection {
                         count += 1;
                         visit(entry);
                     }
-                    None => return Err(self.invalid_response("an entry cannot be read")),
+                    None => return Err(self.invalid_response("an entry cannot be parsed")),
                 },
                 Err(error) => return Err(self.convert_error(error)),
             }
@@ -155,7 +155,7 @@ impl LdapConnection {
 
     fn convert_error(&self, error: LdapError) -> SourceError {
         let cause = match error {
-            LdapError::Timeout { .. } => "no answer in time".to_owned(),
+            LdapError::Timeout { .. } => "the request timed out".to_owned(),
             LdapError::EndOfStream => "the connection was closed".to_owned(),
             other => sanitize_message(&other.to_string()),
         };

@@ -15,25 +15,25 @@ pub enum SourceError {
     #[error("the host {host} was not found: {cause}")]
     HostNotFound { host: String, cause: String },
     /// A server does not respond.
-    #[error("{host} does not answer: {cause}")]
+    #[error("{host} is not responding: {cause}")]
     Unreachable { host: String, cause: String },
     /// The server's certificate was rejected.
     #[error("the certificate of {host} {reason}")]
     Certificate { host: String, reason: ServerCertError },
     /// TLS failed for a reason other than the certificate.
-    #[error("no TLS with {host}: {cause}")]
+    #[error("cannot establish TLS with {host}: {cause}")]
     Tls { host: String, cause: String },
     /// The configured CA is not a PEM certificate.
-    #[error("the certificate authority of the source is not a PEM certificate")]
+    #[error("the CA certificate of the directory connection is not a PEM certificate")]
     InvalidCa,
     /// The name or password of the bind account is wrong.
-    #[error("the directory refuses the name or the password of the account for reading")]
+    #[error("the directory rejected the name or password of the bind account")]
     WrongPassword,
     /// The bind account is not allowed to log in.
-    #[error("the directory does not let the account for reading sign on: {0}")]
+    #[error("the directory does not allow the bind account to sign in: {0}")]
     AccountRefused(String),
     /// The password of the source cannot be decrypted on this node.
-    #[error("the stored password of the source cannot be decrypted")]
+    #[error("the stored password of the bind account cannot be decrypted")]
     NoPassword,
     /// The search base does not exist in the directory.
     #[error("the search base {0} does not exist in the directory")]
@@ -42,10 +42,10 @@ pub enum SourceError {
     #[error("{0:?} is not an LDAP filter")]
     BadFilter(String),
     /// The response ended before it was complete.
-    #[error("the answer of {host} broke off: {cause}")]
+    #[error("the response from {host} was interrupted: {cause}")]
     Interrupted { host: String, cause: String },
     /// The server returned an error result.
-    #[error("{host} refuses to answer: {text} (result {code})")]
+    #[error("{host} rejected the request: {text} (result {code})")]
     Refused {
         host: String,
         /// The LDAP result code (RFC 4511 §4.1.9).
@@ -54,23 +54,19 @@ pub enum SourceError {
         text: String,
     },
     /// The response is malformed, or unexpected for this kind of directory.
-    #[error("{host} does not answer like a directory of this kind: {cause}")]
+    #[error("{host} sent a response that is invalid for this type of directory: {cause}")]
     InvalidResponse { host: String, cause: String },
     /// The source was read, but the result could not be written to the cluster's directory.
-    #[error("what was read could not be written: {0}")]
+    #[error("cannot save the synchronised entries: {0}")]
     WriteFailed(String),
     /// The bind account reached the server's size limit.
-    #[error(
-        "{host} does not give all entries to the account for reading: its size limit is reached"
-    )]
+    #[error("{host} did not return all entries: the size limit of the bind account was reached")]
     SizeLimit { host: String },
     /// The bind account reached the server's limit on entries examined.
-    #[error(
-        "{host} breaks the search of the account for reading off: an administrative limit is reached"
-    )]
+    #[error("{host} aborted the search: an administrative limit of the bind account was reached")]
     AdminLimit { host: String },
     /// The search base is on another server.
-    #[error("{host} does not have {base}: it refers to {to}")]
+    #[error("{host} does not hold {base} and returned a referral to {to}")]
     Referral {
         host: String,
         base: String,
@@ -90,51 +86,68 @@ impl SourceError {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NoControllers { .. } => {
-                "Check the name of the directory's domain and that this node asks a DNS server that knows it, or list the controllers."
+                "Check the directory's domain name and that this node's DNS server can resolve \
+                 it, or specify the domain controllers."
             }
             Self::HostNotFound { .. } => {
-                "Check the spelling of the controller and the DNS server of this node."
+                "Check the host name of the domain controller and the DNS server of this node."
             }
             Self::Unreachable { .. } => {
-                "Check that the controller runs and that no firewall blocks port 636 (LDAPS) or 389 (StartTLS)."
+                "Check that the domain controller is running and that no firewall blocks port \
+                 636 (LDAPS) or 389 (StartTLS)."
             }
             Self::Certificate { reason, .. } => reason.remedy(),
             Self::Tls { .. } => {
-                "Check that the controller offers TLS 1.2 or 1.3 on this port: it needs a certificate for LDAPS and StartTLS."
+                "Check that the domain controller offers TLS 1.2 or 1.3 on this port. It needs a \
+                 certificate for LDAPS and StartTLS."
             }
             Self::InvalidCa => "Paste the whole text from BEGIN CERTIFICATE to END CERTIFICATE.",
             Self::WrongPassword => {
-                "Check both; the name may be written user@domain, DOMAIN\\user or as a distinguished name."
+                "Check the name and password. Enter the name as user@domain, DOMAIN\\user or a \
+                 distinguished name."
             }
-            Self::AccountRefused(_) => "Mend the account in the directory, or use another one.",
-            Self::NoPassword => "Enter the password of the account for reading again.",
+            Self::AccountRefused(_) => "Fix the account in the directory, or use another account.",
+            Self::NoPassword => "Enter the password of the bind account again.",
             Self::NoSuchBase(_) => {
-                "Check the distinguished name, or leave the base empty for the whole domain."
+                "Check the distinguished name, or leave the search base empty to search the \
+                 whole directory."
             }
-            Self::BadFilter(_) => "Write the filter as in (department=Sales), brackets in pairs.",
+            Self::BadFilter(_) => {
+                "Use a filter such as (department=Sales), with balanced parentheses."
+            }
             Self::Interrupted { .. } => {
-                "Nothing to do if it is rare: nobody was removed, and it is tried again."
+                "No action is needed if this is rare: no accounts were removed, and \
+                 synchronisation is retried."
             }
             Self::Refused { .. } => {
-                "See the controller's log; the account for reading may lack the right to read."
+                "Check the domain controller's log. The bind account may lack read permission."
             }
             Self::InvalidResponse { .. } => {
-                "Check that host and port are those of a domain controller."
+                "Check that the host and port belong to a domain controller."
             }
             Self::WriteFailed(_) => {
-                "It is tried again; see the state of the domain group and the disk."
+                "Synchronisation is retried. Check the cluster status and the disk."
             }
             Self::SizeLimit { .. } => {
-                "Lift the limit for this account: 389-ds by its attributes `nsSizeLimit: -1` and `nsLookThroughLimit: -1`, OpenLDAP by `limits dn.exact=\"…\" size=unlimited`; or map parts by bases and filters."
+                "Remove the limit for this account: in 389-ds, set its attributes `nsSizeLimit: \
+                 -1` and `nsLookThroughLimit: -1`; in OpenLDAP, use `limits dn.exact=\"…\" \
+                 size=unlimited`. Alternatively, map part of the directory with search bases and \
+                 filters."
             }
             Self::AdminLimit { .. } => {
-                "Lift the limit for this account: 389-ds looks at 5,000 entries for one search unless the account has `nsLookThroughLimit: -1` (and `nsSizeLimit: -1`); OpenLDAP has `limits dn.exact=\"…\" size=unlimited size.unchecked=unlimited`."
+                "Remove the limit for this account: 389-ds examines at most 5,000 entries per \
+                 search unless the account has `nsLookThroughLimit: -1` (and `nsSizeLimit: -1`); \
+                 in OpenLDAP, use `limits dn.exact=\"…\" size=unlimited \
+                 size.unchecked=unlimited`."
             }
             Self::Referral { .. } => {
-                "Correct the base; if it is a domain or a directory of its own, add that as a source."
+                "Correct the search base. If it belongs to a separate Active Directory domain or \
+                 directory, add a directory connection for it."
             }
-            Self::BadMapping(_) => "Correct the mapping of the source.",
-            Self::TooLarge(_) => "Map a part of the directory by a base or a filter.",
+            Self::BadMapping(_) => "Correct the mapping of the directory connection.",
+            Self::TooLarge(_) => {
+                "Map only part of the directory by setting a search base or a filter."
+            }
         }
     }
 
@@ -188,7 +201,7 @@ pub(crate) async fn catch_panic<T>(
     std::panic::AssertUnwindSafe(operation).catch_unwind().await.unwrap_or_else(|_| {
         Err(SourceError::InvalidResponse {
             host: host.to_owned(),
-            cause: "it breaks the protocol".into(),
+            cause: "the response violates the LDAP protocol".into(),
         })
     })
 }

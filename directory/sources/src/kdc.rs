@@ -37,7 +37,7 @@ pub async fn send_to_kdc(
     }
     Err(SourceError::NoControllers {
         domain: spec.directory_domain.clone(),
-        cause: last_error.unwrap_or_else(|| "none are listed".into()),
+        cause: last_error.unwrap_or_else(|| "none are configured".into()),
     })
 }
 
@@ -66,7 +66,7 @@ async fn exchange(address: SocketAddr, message: &[u8], limit: usize) -> std::io:
         stream.read_exact(&mut length).await?;
         let body_len = u32::from_be_bytes(length) as usize;
         if body_len > limit {
-            return Err(std::io::Error::other("the answer is too long"));
+            return Err(std::io::Error::other("the response is too long"));
         }
         let mut response = Vec::with_capacity(body_len + length.len());
         response.extend(length);

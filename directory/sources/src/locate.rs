@@ -128,7 +128,7 @@ pub(crate) async fn resolve(controller: &Controller) -> Result<Vec<SocketAddr>, 
     let resolver = srv::resolver().map_err(unknown)?;
     let response = timeout(DNS_TIMEOUT, resolver.lookup_ip(controller.host.as_str()))
         .await
-        .map_err(|_| unknown("DNS did not answer in time".into()))?
+        .map_err(|_| unknown("the DNS query timed out".into()))?
         .map_err(|e| unknown(e.to_string()))?;
     let found = response.iter().take(MAX_ADDRESSES);
     Ok(found.map(|ip| SocketAddr::new(ip, controller.port)).collect())

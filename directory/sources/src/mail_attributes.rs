@@ -239,16 +239,16 @@ fn size_limit(entry: &LdapEntry, name: &str) -> Option<u64> {
 type PreviewCategory = (&'static str, fn(&MailAttributes) -> bool);
 
 pub(crate) const PREVIEW_CATEGORIES: &[PreviewCategory] = &[
-    ("hidden from the address book", |facts| facts.hidden),
+    ("hidden from the global address list", |facts| facts.hidden),
     ("shared mailboxes", |facts| facts.mailbox == MailboxType::Shared),
-    ("mailboxes of people with an account in another domain", |facts| {
+    ("linked mailboxes (the owner's account is in another Active Directory domain)", |facts| {
         facts.mailbox == MailboxType::Linked
     }),
-    ("closed to senders from outside", |facts| facts.require_auth),
-    ("to which only some may write", |facts| facts.allowed_senders.is_some() && !facts.moderated),
-    ("moderated: only the moderators may write", |facts| facts.moderated),
-    ("whose mail is forwarded", |facts| facts.forward.is_some()),
-    ("with a mailbox size of their own", |facts| facts.quota.is_some()),
+    ("closed to external senders", |facts| facts.require_auth),
+    ("restricted to specific senders", |facts| facts.allowed_senders.is_some() && !facts.moderated),
+    ("moderated (only the moderators may send to them)", |facts| facts.moderated),
+    ("with mail forwarding", |facts| facts.forward.is_some()),
+    ("with an individual mailbox quota", |facts| facts.quota.is_some()),
 ];
 
 #[cfg(test)]

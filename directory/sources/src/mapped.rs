@@ -124,7 +124,7 @@ pub enum MappingError {
     #[error("{0} has no {1}")]
     NoName(String, String),
     /// The entry is not a user, a group or a contact.
-    #[error("{0} is neither user nor group nor contact")]
+    #[error("{0} is not a user, group or contact")]
     UnsupportedClass(String),
     /// The key or the DN is longer than this number of bytes.
     #[error("{0}: its key or its name is longer than {1} bytes")]

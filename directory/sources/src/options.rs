@@ -111,7 +111,7 @@ impl SourceOptions {
             validate_filter(filter)?;
         }
         if self.bases.len() > MAX_BASES {
-            return Err(OptionsError::TooMany(format!("{MAX_BASES} bases")));
+            return Err(OptionsError::TooMany(format!("{MAX_BASES} search bases")));
         }
         for base in &self.bases {
             if base.len() > MAX_TEXT || crate::dn::normalize(base).is_none() {
@@ -119,7 +119,8 @@ impl SourceOptions {
             }
         }
         if self.chosen.len() > MAX_SELECTED || self.chosen.iter().any(|key| key.len() > MAX_TEXT) {
-            let text = format!("{MAX_SELECTED} chosen accounts: choose a group, or map all");
+            let text =
+                format!("{MAX_SELECTED} selected accounts; select a group, or map all accounts");
             return Err(OptionsError::TooMany(text));
         }
         if self.cached_passwords_hours.is_some_and(|hours| hours > MAX_CACHED_HOURS) {
@@ -165,7 +166,7 @@ impl SourceOptions {
 
 fn validate_attributes(row: &FieldRow, attributes: &[String]) -> Result<(), OptionsError> {
     if attributes.len() > MAX_ATTRIBUTES {
-        return Err(OptionsError::TooMany(format!("{MAX_ATTRIBUTES} attributes of {}", row.name)));
+        return Err(OptionsError::TooMany(format!("{MAX_ATTRIBUTES} attributes for {}", row.name)));
     }
     for text in attributes {
         let (is_valid, expected) = match row.field {
@@ -175,9 +176,10 @@ fn validate_attributes(row: &FieldRow, attributes: &[String]) -> Result<(), Opti
             ),
             Field::Expires => (
                 rules::split_time_format(text).is_some_and(|(name, _)| is_attribute_name(name)),
-                "an attribute, with its form behind a colon: shadowExpire:days, krbPrincipalExpiration:time",
+                "an attribute followed by a colon and its time format, such as shadowExpire:days \
+                 or krbPrincipalExpiration:time",
             ),
-            _ => (is_attribute_name(text), "the name of an attribute"),
+            _ => (is_attribute_name(text), "an attribute name"),
         };
         if !is_valid {
             return Err(OptionsError::BadAttribute {

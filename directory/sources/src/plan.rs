@@ -289,7 +289,7 @@ fn deduplicate_by_key<'a>(
             false => (*first, entry),
         };
         warnings.push(format!(
-            "{} and {} have the same key; {} is left out",
+            "{} and {} have the same key; {} is skipped",
             winner.header.dn, loser.header.dn, loser.header.dn
         ));
         *first = winner;
@@ -621,8 +621,8 @@ fn withhold_same_name_accounts(missing: &[&AccountEntry], plan: &mut SyncPlan) {
         return;
     }
     plan.warnings.push(format!(
-        "{} users have the names of missing ones but other keys; they are not mapped: was the directory built anew, or is \
-         another attribute its key?",
+        "{} users have the same names as missing users but different keys, and are not mapped; \
+         check whether the directory was rebuilt or the key attribute has changed",
         withheld_ids.len()
     ));
     let changed = std::mem::take(&mut plan.changed).drain();

@@ -123,7 +123,7 @@ pub(crate) async fn with_timeout<T>(
 ) -> Result<T, SourceError> {
     let operation = catch_panic(&spec.directory_domain, operation);
     tokio::time::timeout(PREVIEW_TIMEOUT, operation).await.unwrap_or_else(|_| {
-        let (host, cause) = (spec.directory_domain.clone(), "it is too slow".to_owned());
+        let (host, cause) = (spec.directory_domain.clone(), "the operation timed out".to_owned());
         Err(SourceError::Interrupted { host, cause })
     })
 }
@@ -162,7 +162,8 @@ async fn read_entry(
             );
             preview.warnings.extend(plan.warnings.iter().cloned());
             if !selected {
-                let text = "it is not chosen; it is mapped only as a member of a chosen group";
+                let text = "the entry is not selected; it is mapped only if it is a member of a \
+                            selected group";
                 preview.warnings.push(text.into());
             }
             if let Some(account) = plan.changed.get(0) {
@@ -271,7 +272,9 @@ async fn read_preview(
     sort_and_truncate(&mut entries);
     if !counts.contains_key("users") {
         warnings.push(
-            "no users were found: check base and filter, and that the account for reading may read them".into(),
+            "no users were found: check the search base, the filter, and that the bind account \
+             may read the users"
+                .into(),
         );
     }
     Ok(SyncPreview {

@@ -79,7 +79,7 @@ impl SourceReader {
                 Ok(reader) => return Ok(reader),
                 Err(error) if error.should_fail_over() => {
                     let host = controller.to_string();
-                    tracing::warn!(target: "warning", source = spec.name, host, %error, "controller passed over");
+                    tracing::warn!(target: "warning", source = spec.name, host, %error, "skipping a failed domain controller");
                     locate::mark_failed(&controller);
                     first_error.get_or_insert(error);
                 }
@@ -88,7 +88,7 @@ impl SourceReader {
         }
         Err(first_error.unwrap_or_else(|| SourceError::NoControllers {
             domain: spec.directory_domain.clone(),
-            cause: "none are listed".into(),
+            cause: "none are configured".into(),
         }))
     }
 

@@ -42,16 +42,23 @@ fn describe(url: &str) -> Option<String> {
     }
     Some(match dn_to_domain(&target.dn) {
         Some(domain) => {
-            format!("{domain} is a domain of its own: add it as a source to have its people")
+            format!(
+                "{domain} is a separate directory domain: add a directory connection for it to \
+                 map its users"
+            )
         }
         None if target.dn.is_empty() => {
             format!(
-                "a part of the directory is at {}: add that as a source to have its people",
+                "part of the directory is on {}: add a directory connection for it to map its \
+                 users",
                 target.host
             )
         }
         None => {
-            format!("{} is at {}: add that as a source to have its people", target.dn, target.host)
+            format!(
+                "{} is on {}: add a directory connection for it to map its users",
+                target.dn, target.host
+            )
         }
     })
 }
@@ -102,9 +109,12 @@ mod tests {
             referrals.record(&[url.to_owned(), "ldap://another".to_owned()]);
         }
         let want = [
-            "a part of the directory is at od3.example.test: add that as a source to have its people",
-            "child.ad.example.test is a domain of its own: add it as a source to have its people",
-            "ou=Köln,dc=example,dc=test is at od2.example.test:389: add that as a source to have its people",
+            "part of the directory is on od3.example.test: add a directory connection for it to \
+             map its users",
+            "child.ad.example.test is a separate directory domain: add a directory connection \
+             for it to map its users",
+            "ou=Köln,dc=example,dc=test is on od2.example.test:389: add a directory connection \
+             for it to map its users",
         ];
         assert_eq!(referrals.warnings(), want);
     }

@@ -42,7 +42,7 @@ pub(crate) fn collect_statistics(
         for address in entry.addresses.iter().filter(|address| is_in_domain(address, mail_domain)) {
             match owners.get(address) {
                 Some(other) => {
-                    duplicates.push(format!("{address} is given to {other} and {}", entry.dn))
+                    duplicates.push(format!("{address} is assigned to {other} and {}", entry.dn))
                 }
                 None => drop(owners.insert(address.clone(), entry.dn.clone())),
             }
@@ -55,13 +55,17 @@ pub(crate) fn collect_statistics(
         &duplicates,
         "addresses are listed by two entries (SMTP: takes precedence over smtp:, and smtp: over mail; otherwise the first entry wins)",
     );
-    push_summary(&mut warnings, &names, "login names are addresses of others, who have the mail");
+    push_summary(
+        &mut warnings,
+        &names,
+        "sign-in names are addresses of other accounts, which receive the mail",
+    );
     let mut all: Vec<_> = PREVIEW_CATEGORIES
         .iter()
         .zip(counts)
         .map(|((what, _), count)| PreviewStatistic { what, count })
         .collect();
-    let what = "groups without an address: there for rights, not in the address book";
+    let what = "groups without an address (used for permissions, not in the global address list)";
     all.push(PreviewStatistic { what, count: without_address });
     all.retain(|one| one.count > 0);
     (all, warnings)
@@ -86,7 +90,7 @@ fn login_address_conflicts(
             && !entry.addresses.contains(&address)
             && seen.insert(address.clone())
         {
-            found.push(format!("{address} is that of {owner}, not of {}", entry.dn));
+            found.push(format!("{address} belongs to {owner}, not to {}", entry.dn));
         }
     }
     found
@@ -148,16 +152,20 @@ mod tests {
         assert_eq!(
             counts,
             [
-                ("hidden from the address book", 1),
+                ("hidden from the global address list", 1),
                 ("shared mailboxes", 1),
-                ("groups without an address: there for rights, not in the address book", 1),
+                (
+                    "groups without an address (used for permissions, not in the global address \
+                     list)",
+                    1
+                ),
             ]
         );
         assert!(
-            warnings[0].ends_with("info@c.test is given to CN=info and CN=info2"),
+            warnings[0].ends_with("info@c.test is assigned to CN=info and CN=info2"),
             "{warnings:?}"
         );
-        assert!(warnings[1].ends_with("mueller@c.test is that of CN=mueller2, not of CN=mueller"));
+        assert!(warnings[1].ends_with("mueller@c.test belongs to CN=mueller2, not to CN=mueller"));
         assert_eq!(warnings.len(), 2);
     }
 }

@@ -213,9 +213,11 @@ impl Syncer {
 
     fn spec(&self, source: SourceId) -> Result<Arc<SourceSpec>, String> {
         if !self.inner.is_leader() {
-            return Err("this node does not lead the domain; ask the one that does".into());
+            return Err(
+                "this node is not the cluster leader; send the request to the leader".into()
+            );
         }
-        self.inner.spec(source).ok_or_else(|| "there is no such source".into())
+        self.inner.spec(source).ok_or_else(|| "there is no such directory connection".into())
     }
 }
 
@@ -328,7 +330,7 @@ impl SyncerInner {
             }
             Err(error) => {
                 status.problem = error.explain();
-                tracing::warn!(target: "warning", source = spec.name, %error, "source not read");
+                tracing::warn!(target: "warning", source = spec.name, %error, "directory synchronisation failed");
                 Err(error)
             }
         };
@@ -353,7 +355,7 @@ impl SyncerInner {
         };
         let change = Change::Sync(Box::new(batch));
         if let Err(error) = self.directory.change(actor(spec), change).await {
-            tracing::warn!(target: "warning", source = spec.name, %error, "state of the source not written");
+            tracing::warn!(target: "warning", source = spec.name, %error, "cannot save the synchronisation status");
         }
     }
 }
@@ -363,7 +365,10 @@ fn actor(spec: &SourceSpec) -> Actor {
 }
 
 fn timeout_error(spec: &SourceSpec) -> SourceError {
-    SourceError::Interrupted { host: spec.directory_domain.clone(), cause: "it is too slow".into() }
+    SourceError::Interrupted {
+        host: spec.directory_domain.clone(),
+        cause: "the operation timed out".into(),
+    }
 }
 
 #[cfg(test)]

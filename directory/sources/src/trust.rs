@@ -37,7 +37,7 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
     for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
         let certificate = certificate.map_err(|e| e.to_string())?;
         let parsed = x509_parser::parse_x509_certificate(&certificate);
-        let (_, parsed) = parsed.map_err(|_| "it holds no certificate".to_owned())?;
+        let (_, parsed) = parsed.map_err(|_| "the text contains no certificate".to_owned())?;
         // A server certificate is trusted only for itself, never as an issuer.
         if parsed.is_ca() {
             roots.add(certificate.clone()).map_err(|e| e.to_string())?;
@@ -45,7 +45,7 @@ pub fn client_config(pem: &str) -> Result<Option<Arc<ClientConfig>>, String> {
         pinned_certs.push(certificate);
     }
     if pinned_certs.is_empty() {
-        return Err("it holds no certificate".to_owned());
+        return Err("the text contains no certificate".to_owned());
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let ca_verifier = match roots.is_empty() {
@@ -88,7 +88,7 @@ pub(crate) fn verify_chain(
     let verifier = verifier.map_err(|e| other(e.to_string()))?;
     let name = ServerName::try_from(host.to_owned()).map_err(|e| other(e.to_string()))?;
     let (end_entity, intermediates) =
-        chain.split_first().ok_or_else(|| other("nothing is shown".into()))?;
+        chain.split_first().ok_or_else(|| other("the server presented no certificate".into()))?;
     let now = UnixTime::now();
     match verifier.verify_server_cert(end_entity, intermediates, &name, &[], now) {
         Ok(_) => Ok(()),
@@ -199,7 +199,7 @@ impl ServerCertVerifier for ChainRecorder {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let all = std::iter::once(end_entity).chain(intermediates);
         *self.chain.lock() = all.map(|one| one.clone().into_owned()).collect();
-        Err(rustls::Error::General("only looked at".to_owned()))
+        Err(rustls::Error::General("handshake aborted after reading the certificate".to_owned()))
     }
 
     fn verify_tls12_signature(
@@ -208,7 +208,7 @@ impl ServerCertVerifier for ChainRecorder {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(rustls::Error::General("only looked at".to_owned()))
+        Err(rustls::Error::General("handshake aborted after reading the certificate".to_owned()))
     }
 
     fn verify_tls13_signature(
@@ -217,7 +217,7 @@ impl ServerCertVerifier for ChainRecorder {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(rustls::Error::General("only looked at".to_owned()))
+        Err(rustls::Error::General("handshake aborted after reading the certificate".to_owned()))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -245,10 +245,12 @@ pub(crate) async fn fetch_server_chain(
         match (connected, chain.is_empty()) {
             (_, false) => Ok(chain),
             (Err(error), true) => Err(error.to_string()),
-            (Ok(_), true) => Err("it shows no certificate".to_owned()),
+            (Ok(_), true) => Err("the server presented no certificate".to_owned()),
         }
     };
-    timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| "no TLS in time".to_owned())?
+    timeout(HANDSHAKE_TIMEOUT, handshake)
+        .await
+        .map_err(|_| "the TLS handshake timed out".to_owned())?
 }
 
 /// Sends the StartTLS request (RFC 4511 §4.14.1) and waits for a successful response.
@@ -258,7 +260,7 @@ async fn send_start_tls(stream: &mut TcpStream) -> io::Result<()> {
     let mut request = vec![0x30, 0x1d, 0x02, 0x01, 0x01, 0x77, 0x18, 0x80, 0x16];
     request.extend_from_slice(START_TLS_OID);
     stream.write_all(&request).await?;
-    let refused = || io::Error::other("StartTLS is refused");
+    let refused = || io::Error::other("the server rejected StartTLS");
     let mut head = [0; 2];
     stream.read_exact(&mut head).await?;
     let length = match head[1] {

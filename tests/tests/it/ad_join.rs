@@ -303,9 +303,12 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
             (
                 args(domain, "Administrator", &wrong, &ca),
                 &[],
-                &["refuses the name or the password of Administrator", "Type both again"],
+                &[
+                    "rejected the name or password of Administrator",
+                    "Enter the name and password again",
+                ],
             ),
-            (args(domain, "disabled", &good, &ca), &[], &["refuses the name or the password"]),
+            (args(domain, "disabled", &good, &ca), &[], &["rejected the name or password"]),
             (
                 args("no.such.test", "Administrator", &good, &ca),
                 &[],
@@ -319,17 +322,17 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
             (
                 args(domain, "Administrator", &good, &ca),
                 &["--computer", "a_b"],
-                &["cannot be the name of a computer"],
+                &["is not a valid computer name"],
             ),
             (
                 args(domain, "Administrator", &good, &ca),
                 &["--controller", &lab.dead_ip],
-                &["does not answer", "firewall"],
+                &["is not responding", "firewall"],
             ),
             (
                 args(domain, "Administrator", &good, &other_ca),
                 &[],
-                &["not from a trusted authority", "fingerprint", "--trust"],
+                &["not issued by a trusted CA", "fingerprint", "--trust"],
             ),
             (
                 args(domain, "Administrator", &good, &other_ca),
@@ -339,7 +342,7 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
             (
                 args(domain, "alice", &alice, &ca),
                 &["--ou", "OU=Services"],
-                &["may not make the computer account"],
+                &["is not permitted to create the computer account"],
             ),
         ];
         for (args, extra_args, parts) in cases {

@@ -726,10 +726,10 @@ fn preview_lists_accounts_or_suggests_a_remedy() {
         let (dc, ip) = (lab.dc_host.clone(), lab.dc_ip.clone());
         type Adjust = Box<dyn Fn(&mut SourceSpec) -> Option<&'static str>>;
         let cases: Vec<(&str, Adjust)> = vec![
-            ("name or the password", Box::new(|_| Some("wrong"))),
-            ("name or the password", Box::new(|_| Some(""))),
+            ("name or password", Box::new(|_| Some("wrong"))),
+            ("name or password", Box::new(|_| Some(""))),
             (
-                "name or the password",
+                "name or password",
                 Box::new(|s| {
                     s.bind_name = "nobody@ad.example.test".into();
                     None
@@ -757,14 +757,14 @@ fn preview_lists_accounts_or_suggests_a_remedy() {
                 }),
             ),
             (
-                "not from a trusted authority",
+                "not issued by a trusted CA",
                 Box::new(move |s| {
                     s.ca = other_ca.clone();
                     None
                 }),
             ),
             (
-                "not from a trusted authority",
+                "not issued by a trusted CA",
                 Box::new(|s| {
                     s.ca = String::new();
                     None
@@ -778,7 +778,7 @@ fn preview_lists_accounts_or_suggests_a_remedy() {
                 }),
             ),
             (
-                "is for another name",
+                "does not match the host name",
                 Box::new(move |s| {
                     s.controllers = vec![ip.clone()];
                     None
@@ -799,14 +799,14 @@ fn preview_lists_accounts_or_suggests_a_remedy() {
                 }),
             ),
             (
-                "does not answer",
+                "is not responding",
                 Box::new(move |s| {
                     s.controllers = vec![format!("127.0.0.1:{closed}")];
                     None
                 }),
             ),
             (
-                "no TLS",
+                "cannot establish TLS",
                 Box::new(move |s| {
                     s.controllers = vec![format!("{dc}:389")];
                     None

@@ -235,7 +235,7 @@ async fn check_sha1_ca(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
     let began = Instant::now();
     let output_text = loop {
         let output_text = output_to_string(&node.command(["source", "add", "--dry-run", &file])?);
-        if !output_text.contains("does not answer") || began.elapsed() > Duration::from_secs(10) {
+        if !output_text.contains("is not responding") || began.elapsed() > Duration::from_secs(10) {
             break output_text;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;

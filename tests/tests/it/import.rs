@@ -195,7 +195,7 @@ fn cli_previews_sets_and_validates_source_mapping() -> Result<()> {
         path.to_str().unwrap().to_owned()
     };
     for (text, expected_text) in [
-        (r#"{ "attributes": { "titel": ["employeeType"] } }"#, "there is no field"),
+        (r#"{ "attributes": { "titel": ["employeeType"] } }"#, "unknown field"),
         (r#"{ "filters": { "users": "(uid=" } }"#, "is not an LDAP filter"),
         (r#"{ "attributes": { "key": [] } }"#, "needs an attribute"),
     ] {

@@ -147,11 +147,11 @@ async fn misbehaving_directory_disables_no_mailbox() -> Result<()> {
     let url = format!("ldap://127.0.0.1:{}/dc=fake,dc=test", referral_target.local_addr()?.port());
     for (behaviour, expected_text) in [
         (LdapBehaviour::Empty, "60 of 60 accounts are missing"),
-        (LdapBehaviour::CutAfter(0), "broke off"),
-        (LdapBehaviour::CutAfter(30), "broke off"),
+        (LdapBehaviour::CutAfter(0), "was interrupted"),
+        (LdapBehaviour::CutAfter(30), "was interrupted"),
         (LdapBehaviour::Unavailable, "result 52"),
-        (LdapBehaviour::Referral(url.clone()), "it refers to ldap://127.0.0.1"),
-        (LdapBehaviour::SizeLimit(30), "size limit is reached"),
+        (LdapBehaviour::Referral(url.clone()), "returned a referral to ldap://127.0.0.1"),
+        (LdapBehaviour::SizeLimit(30), "size limit of the bind account was reached"),
         (LdapBehaviour::Garbage, "localhost"),
     ] {
         fixture.fake.set_behaviour(behaviour.clone());
@@ -175,7 +175,7 @@ async fn misbehaving_directory_disables_no_mailbox() -> Result<()> {
     fixture.fake.set_behaviour(LdapBehaviour::References(url));
     let status = fixture.full_sync().await?;
     ensure!(
-        status.warnings.iter().any(|w| w.contains("fake.test is a domain of its own")),
+        status.warnings.iter().any(|w| w.contains("fake.test is a separate directory domain")),
         "{status:?}"
     );
     ensure!(referral_target.accept().is_err(), "another server was asked (A22)");
@@ -364,7 +364,7 @@ async fn reassigned_names_and_keys_do_not_transfer_the_mailbox() -> Result<()> {
     });
     let status = fixture.full_sync().await?;
     ensure!(status.withheld.is_some(), "{status:?}");
-    ensure!(status.warnings.iter().any(|w| w.contains("other keys")), "{status:?}");
+    ensure!(status.warnings.iter().any(|w| w.contains("different keys")), "{status:?}");
     ensure!(
         fixture.directory.accounts_of(fixture.source).len() < before + 10,
         "all were made again"

@@ -368,10 +368,16 @@ fn unreadable_directory_is_explained_and_disables_no_account() {
         let other_ca = std::fs::read_to_string(&fixture.lab.other_ca)?;
         type BreakSpec = Box<dyn Fn(&mut SourceSpec) + Send>;
         let cases: Vec<(&str, BreakSpec)> = vec![
-            ("does not answer", Box::new(|s| s.controllers = vec!["od1.od.example.test:1".into()])),
-            ("not from a trusted authority", Box::new(move |s| s.ca.clone_from(&other_ca))),
-            ("is for another name", Box::new(|s| s.controllers = vec!["10.78.0.10".into()])),
-            ("name or the password", Box::new(|s| s.bind_name = "cn=nobody,dc=x".into())),
+            (
+                "is not responding",
+                Box::new(|s| s.controllers = vec!["od1.od.example.test:1".into()]),
+            ),
+            ("not issued by a trusted CA", Box::new(move |s| s.ca.clone_from(&other_ca))),
+            (
+                "does not match the host name",
+                Box::new(|s| s.controllers = vec!["10.78.0.10".into()]),
+            ),
+            ("name or password", Box::new(|s| s.bind_name = "cn=nobody,dc=x".into())),
             ("search base", Box::new(|s| s.base = "ou=nowhere,dc=od,dc=example,dc=test".into())),
             ("is not an LDAP filter", Box::new(|s| s.user_filter = "uid=anna".into())),
         ];

@@ -105,8 +105,8 @@ fn administrator_creates_keys_from_the_node_or_on_the_kdc() {
             Ok(())
         };
         let (admin, right) = ("diradmin", lab.admin_password.as_str());
-        expect_failure(admin, "wrong", &["refuses the name or the password of diradmin"])?;
-        expect_failure("nobody", "wrong", &["refuses the name or the password of nobody"])?;
+        expect_failure(admin, "wrong", &["rejected the name or password of diradmin"])?;
+        expect_failure("nobody", "wrong", &["rejected the name or password of nobody"])?;
         expect_failure(
             "carla",
             &lab.passwords["carla"],
@@ -116,7 +116,7 @@ fn administrator_creates_keys_from_the_node_or_on_the_kdc() {
         expect_failure(
             admin,
             right,
-            &["there are keys already for imap/mail.example.test", "--replace"],
+            &["keys already exist for imap/mail.example.test", "--replace"],
         )?;
 
         // A keytab that lacks services is reported before users are affected.

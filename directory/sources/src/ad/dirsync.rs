@@ -94,7 +94,7 @@ impl AdReader {
             let response_controls =
                 self.connection.search_with_controls(&search, controls, &mut visit).await?;
             let (more, next) = parse_response_control(&response_controls).ok_or_else(|| {
-                self.connection.invalid_response("its answer to DirSync has no cookie")
+                self.connection.invalid_response("the DirSync response has no cookie")
             })?;
             delta.cookie = next;
             if !more {
@@ -104,7 +104,7 @@ impl AdReader {
                 return Err(SourceError::TooLarge(format!("{MAX_ENTRIES} changed entries")));
             }
         }
-        Err(self.connection.invalid_response("its answers to DirSync do not end"))
+        Err(self.connection.invalid_response("the DirSync responses do not end"))
     }
 
     /// Reads the changed entries that match the accounts filter.

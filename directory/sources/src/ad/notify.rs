@@ -47,7 +47,7 @@ impl ChangeListener {
         }
         Err(first_error.unwrap_or_else(|| SourceError::NoControllers {
             domain: spec.directory_domain.clone(),
-            cause: "none are listed".into(),
+            cause: "none are configured".into(),
         }))
     }
 

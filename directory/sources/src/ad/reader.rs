@@ -138,7 +138,7 @@ impl AdReader {
                     return Ok(SyncStart::After(0));
                 }
                 Err(SourceError::Refused { text, .. }) => {
-                    tracing::info!(target: "operation", text, "a controller refuses the cookie of DirSync");
+                    tracing::info!(target: "operation", text, "domain controller rejected the DirSync cookie");
                 }
                 Err(error) => return Err(error),
             }
@@ -341,7 +341,7 @@ impl AdReader {
             let Some(mut more) = more else {
                 return Err(self
                     .connection
-                    .interrupted("a group went away while its members were read"));
+                    .interrupted("a group disappeared while its members were being read"));
             };
             let values = more.attributes.remove("member").unwrap_or_default();
             if values.is_empty() && more.next_member_range.is_some() {

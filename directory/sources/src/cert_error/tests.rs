@@ -71,14 +71,14 @@ fn each_invalid_certificate_gets_a_specific_error() {
     let untrusted = TestCa::new(TestCa::params("Stranger"));
     for (chain, part) in [
         (vec![below.issue(server_params()), below.der()], ""),
-        (vec![root.issue(expired(server_params()))], "is not valid at this node's time"),
+        (vec![root.issue(expired(server_params()))], "has expired or is not yet valid"),
         (vec![old.issue(server_params()), old.der()], "signed by CN=Old one, whose own"),
         (vec![sales.issue(server_params()), sales.der()], "name constraints"),
-        (vec![root.issue(for_clients)], "not made for servers"),
+        (vec![root.issue(for_clients)], "not a server certificate"),
         (vec![root.issue(nameless)], "has no DNS name"),
-        (vec![root.issue(other)], "is for another name"),
-        (vec![untrusted.issue(server_params())], "is not from a trusted authority"),
-        (vec![below.issue(server_params())], "is not from a trusted authority"),
+        (vec![root.issue(other)], "does not match the host name"),
+        (vec![untrusted.issue(server_params())], "is not issued by a trusted CA"),
+        (vec![below.issue(server_params())], "is not issued by a trusted CA"),
     ] {
         let message = match verify_chain(&[root.der()], &chain, HOST) {
             Ok(()) => String::new(),

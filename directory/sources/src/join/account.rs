@@ -136,7 +136,7 @@ pub async fn create_account(
                 remove_account(&session.target(), administrator, &spec.account).await
         {
             let account = &spec.account;
-            tracing::warn!(target: "warning", account, %problem, "the account of a failed join stays in the directory");
+            tracing::warn!(target: "warning", account, %problem, "cannot delete the machine account after a failed join");
         }
         return Err(error);
     }
@@ -227,8 +227,10 @@ pub async fn set_hosts(
         .collect();
     for name in obsolete {
         let change = Mod::Delete(b"servicePrincipalName".to_vec(), value_set([name.as_str()]));
-        if let Err(error) = session.modify(&state.dn, vec![change], "remove names").await {
-            tracing::warn!(target: "warning", name, %error, "a name of the machine account stays");
+        if let Err(error) =
+            session.modify(&state.dn, vec![change], "remove service principal names").await
+        {
+            tracing::warn!(target: "warning", name, %error, "cannot remove an SPN from the machine account");
         }
     }
     add_spns(&mut session, &state, &principals).await
@@ -249,7 +251,7 @@ pub async fn remove_account(
         Err(JoinError::AccountNotFound(_)) => return Ok(true),
         found => found?,
     };
-    match session.delete(&state.dn, "remove the machine account").await {
+    match session.delete(&state.dn, "delete the machine account").await {
         Ok(()) => Ok(true),
         Err(error) if is_attribute_rejection(&error) => {
             let value = (WORKSTATION_TRUST | DISABLED).to_string();
@@ -357,7 +359,7 @@ async fn create(
     let bytes = |list: Vec<(&str, HashSet<Vec<u8>>)>| -> Vec<(Vec<u8>, HashSet<Vec<u8>>)> {
         list.into_iter().map(|(name, values)| (name.as_bytes().to_vec(), values)).collect()
     };
-    let what = format!("make the computer account {account}");
+    let what = format!("create the computer account {account}");
     match session.add(&result.dn, bytes(all), &what).await {
         Ok(()) => {
             result.created = true;
@@ -457,7 +459,7 @@ async fn add_spns(
     let mut missing = Vec::new();
     for name in principals.iter().filter(|name| !contains_spn(&state.principals, name)) {
         let change = Mod::Add(b"servicePrincipalName".to_vec(), value_set([name.as_str()]));
-        match session.modify(&state.dn, vec![change], "add names").await {
+        match session.modify(&state.dn, vec![change], "add service principal names").await {
             Ok(()) => {}
             Err(error) if is_attribute_rejection(&error) => missing.push(name.clone()),
             Err(error) => return Err(error),

@@ -67,7 +67,9 @@ pub async fn discover_cas(
     let Some(leaf) = leaf else {
         return Err(JoinError::Source(crate::SourceError::Certificate {
             host: session.controller.to_string(),
-            reason: ServerCertError::Untrusted("it is not the one that was agreed to".to_owned()),
+            reason: ServerCertError::Untrusted(
+                "it is not the certificate that was confirmed".to_owned(),
+            ),
         }));
     };
     let published = read_published_cas(&mut session).await?;
@@ -149,7 +151,7 @@ fn find_issuers(
             .into_iter()
             .find(|reason| !matches!(reason, ServerCertError::Untrusted(_)))
             .map_or_else(
-                || ("the directory publishes no authority that signed it".to_owned(), None),
+                || ("the directory publishes no CA that signed the certificate".to_owned(), None),
                 |reason| (format!("the certificate {reason}"), Some(reason.remedy())),
             )),
     }

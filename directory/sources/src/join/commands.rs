@@ -33,11 +33,11 @@ pub fn keytab_commands(
         },
         KeytabCommands { title: "Samba domain controller", lines: samba(&user, &principals) },
         KeytabCommands {
-            title: "Open Directory master, or any KDC of MIT Kerberos",
+            title: "Open Directory master, or any MIT Kerberos KDC",
             lines: mit(&principals),
         },
         KeytabCommands {
-            title: "Open Directory master since macOS 10.7, or any KDC of Heimdal",
+            title: "Open Directory master since macOS 10.7, or any Heimdal KDC",
             lines: heimdal(&principals),
         },
     ]

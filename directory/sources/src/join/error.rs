@@ -10,10 +10,10 @@ pub enum JoinError {
     #[error(transparent)]
     Source(#[from] SourceError),
     /// The administrator's name or password is wrong.
-    #[error("the directory refuses the name or the password of {0}")]
+    #[error("the directory rejected the name or password of {0}")]
     WrongPassword(String),
     /// The administrator's account is not allowed to log in.
-    #[error("the directory does not let {user} sign on: {cause}")]
+    #[error("the directory does not allow {user} to sign in: {cause}")]
     AccountRefused { user: String, cause: String },
     /// The clock skew is so large that Kerberos would reject all requests.
     #[error("the clock of this node is {} {} that of {host}", format_duration(.seconds.unsigned_abs()), if *.seconds > 0 { "ahead of" } else { "behind" })]
@@ -23,13 +23,13 @@ pub enum JoinError {
         seconds: i64,
     },
     /// The name is not a valid computer name.
-    #[error("{0:?} cannot be the name of a computer")]
+    #[error("{0:?} is not a valid computer name")]
     BadName(String),
     /// The container does not exist.
     #[error("{0} does not exist in the directory")]
     NoSuchContainer(String),
     /// The account already exists, and taking it over was not requested.
-    #[error("there is a computer account {account} already: {dn}")]
+    #[error("the computer account {account} already exists: {dn}")]
     AccountExists {
         /// The sAMAccountName.
         account: String,
@@ -46,7 +46,7 @@ pub enum JoinError {
     #[error("{}", format_conflicts(.0))]
     DuplicateSpns(Vec<SpnConflict>),
     /// The administrator lacks a permission.
-    #[error("{user} may not {operation}: {text}")]
+    #[error("{user} is not permitted to {operation}: {text}")]
     AccessDenied {
         user: String,
         operation: String,
@@ -54,23 +54,21 @@ pub enum JoinError {
         text: String,
     },
     /// An ordinary user has reached the domain's quota of computer accounts.
-    #[error(
-        "{0} has made as many computer accounts as the domain allows (ms-DS-MachineAccountQuota)"
-    )]
+    #[error("{0} has reached the limit on creating computer accounts (ms-DS-MachineAccountQuota)")]
     QuotaExceeded(String),
     #[error("the machine account {0} is no longer in the directory")]
     AccountNotFound(String),
     /// The services already have keys in the realm, and replacing them was not requested.
-    #[error("there are keys already for {}", .0.join(", "))]
+    #[error("keys already exist for {}", .0.join(", "))]
     KeysExist(Vec<String>),
     /// The user account has no SPNs, so no client can request a ticket for it.
     #[error("{0} has no service principal names")]
     NoSpns(String),
     /// The KDC created no keys.
-    #[error("no keys were made: {0}")]
+    #[error("no keys were created: {0}")]
     NoKeys(String),
     /// The domain controller returned an error result.
-    #[error("the controller refuses to {operation}: {text} (result {code})")]
+    #[error("the domain controller rejected the request to {operation}: {text} (result {code})")]
     Refused {
         operation: String,
         /// The LDAP result code (RFC 4511 §4.1.9).
@@ -92,15 +90,20 @@ pub struct SpnConflict {
 }
 
 fn format_conflicts(all: &[SpnConflict]) -> String {
-    let Some(first) = all.first() else { return "service principal names are taken".to_owned() };
+    let Some(first) = all.first() else {
+        return "the service principal names are already in use".to_owned();
+    };
     let names: Vec<&str> = all
         .iter()
         .filter(|conflict| conflict.dn == first.dn)
         .map(|conflict| conflict.principal.as_str())
         .collect();
     let others = all.len() - names.len();
-    let more =
-        if others > 0 { format!("; {others} more are held by others") } else { String::new() };
+    let more = if others > 0 {
+        format!("; {others} more are held by other accounts")
+    } else {
+        String::new()
+    };
     format!(
         "{} has the service principal name {} ({}){more}",
         first.account,
@@ -138,22 +141,33 @@ impl JoinError {
         match self {
             Self::Source(error) => error.remedy().to_owned(),
             Self::WrongPassword(_) => {
-                "Type both again; the name may be written Administrator, user@domain or DOMAIN\\user.".to_owned()
+                "Enter the name and password again. The name can be Administrator, user@domain \
+                 or DOMAIN\\user."
+                    .to_owned()
             }
             Self::AccountRefused { .. } => {
-                "Mend the account in the directory, or use another one.".to_owned()
+                "Fix the account in the directory, or use another account.".to_owned()
             }
             Self::ClockSkew { .. } => {
-                "Let both be set by the same time servers (NTP); Kerberos refuses differences above 5 minutes.".to_owned()
+                "Synchronise both clocks with the same time servers (NTP). Kerberos rejects a \
+                 clock skew of more than 5 minutes."
+                    .to_owned()
             }
             Self::BadName(_) => {
-                "Use at most 15 letters, digits and hyphens, not digits alone.".to_owned()
+                "Use at most 15 letters, digits and hyphens. The name must not consist only of \
+                 digits."
+                    .to_owned()
             }
             Self::NoSuchContainer(_) => {
-                "Write it as in OU=Servers,DC=example,DC=test, or leave it empty for the usual place.".to_owned()
+                "Enter a name such as OU=Servers,DC=example,DC=test, or leave it empty to use \
+                 the default container."
+                    .to_owned()
             }
             Self::AccountExists { .. } => {
-                "If it is this cluster's own from an earlier try, take it over (--replace; it gets a new password); else choose another name (--computer).".to_owned()
+                "If this cluster created the account in an earlier attempt, take it over \
+                 (--replace), which resets its password. Otherwise choose another name \
+                 (--computer)."
+                    .to_owned()
             }
             Self::NotComputer { .. } => "Choose another name (--computer).".to_owned(),
             Self::DuplicateSpns(all) => {
@@ -162,25 +176,38 @@ impl JoinError {
                     .map(|c| format!("setspn -D {} {}", c.principal, c.account))
                     .collect();
                 commands.dedup();
-                format!("If that account is no longer needed for this, take the names from it: {}", commands.join("; "))
+                format!(
+                    "If that account no longer needs these names, remove them from it: {}",
+                    commands.join("; ")
+                )
             }
             Self::AccessDenied { .. } => {
-                "Use an account that may create computers in this container, or have the domain's administrator run what `posthouse directory commands` prints.".to_owned()
+                "Use an account that may create computers in this container, or ask a domain \
+                 administrator to run the commands that `posthouse directory commands` prints."
+                    .to_owned()
             }
             Self::QuotaExceeded(_) => {
-                "Use an administrator, or have the computer account made beforehand and take it over (--replace).".to_owned()
+                "Use an administrator account, or create the computer account in advance and \
+                 take it over (--replace)."
+                    .to_owned()
             }
             Self::AccountNotFound(_) => "Join the directory again.".to_owned(),
             Self::KeysExist(_) => {
-                "Another server may use them, such as an earlier mail server. If none does, have them replaced (--replace).".to_owned()
+                "Another server, such as a previous mail server, may be using them. If none is, \
+                 replace them (--replace)."
+                    .to_owned()
             }
             Self::NoSpns(_) => {
-                "Have them set on a controller, as `posthouse directory commands` prints it (setspn -S …).".to_owned()
+                "Set them on a domain controller with the commands that `posthouse directory \
+                 commands` prints (setspn -S …)."
+                    .to_owned()
             }
             Self::NoKeys(_) => {
-                "Use an administrator of the Kerberos realm; or run what `posthouse directory commands` prints on the KDC, and upload the keytab.".to_owned()
+                "Use an administrator account of the Kerberos realm, or run the commands that \
+                 `posthouse directory commands` prints on the KDC and upload the keytab."
+                    .to_owned()
             }
-            Self::Refused { .. } => "See the controller's event log.".to_owned(),
+            Self::Refused { .. } => "Check the domain controller's event log.".to_owned(),
         }
     }
 

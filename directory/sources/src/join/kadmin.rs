@@ -124,7 +124,7 @@ impl KadminRun {
         command.env("KRB5_CONFIG", self.directory.join(CONFIG_FILE)).env("LC_ALL", "C");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let spawned = command.spawn();
-        let mut child = spawned.map_err(|e| failed(format!("{PROGRAM} does not start: {e}")))?;
+        let mut child = spawned.map_err(|e| failed(format!("cannot start {PROGRAM}: {e}")))?;
         let input = Zeroizing::new(format!("{}\n{queries}", *credentials.password));
         let stdin = child.stdin.take();
         // Write concurrently with reading, because `kadmin` produces output before it has read all
@@ -137,7 +137,7 @@ impl KadminRun {
         };
         let run = async { tokio::join!(feed, child.wait_with_output()).1 };
         let output = timeout(KADMIN_TIMEOUT, run).await;
-        let output = output.map_err(|_| failed("the KDC does not answer".to_owned()))?;
+        let output = output.map_err(|_| failed("the KDC did not respond".to_owned()))?;
         let output = output.map_err(|e| failed(e.to_string()))?;
         let stderr = String::from_utf8_lossy(&output.stderr);
         match fatal_error(&stderr, output.status.success()) {
@@ -164,7 +164,7 @@ fn fatal_error(stderr: &str, success: bool) -> Option<String> {
     let mut lines = stderr.lines().filter(|line| !line.trim().is_empty());
     let line = match success {
         true => lines.find(|line| line.contains("Operation requires")),
-        false => lines.next_back().or(Some("kadmin failed without a word")),
+        false => lines.next_back().or(Some("kadmin failed without an error message")),
     };
     let plain = line?.chars().filter(|c| !c.is_control()).collect::<String>();
     Some(plain.trim_start_matches("kadmin: ").trim_end_matches('.').to_owned())
@@ -192,7 +192,7 @@ mod tests {
                 false,
                 Some("Incorrect password while initializing kadmin interface"),
             ),
-            ("", false, Some("kadmin failed without a word")),
+            ("", false, Some("kadmin failed without an error message")),
         ] {
             assert_eq!(fatal_error(stderr, success).as_deref(), refused, "{stderr}");
         }

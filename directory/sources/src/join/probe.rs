@@ -99,7 +99,7 @@ pub async fn probe_domain(target: &JoinTarget, now: Timestamp) -> Result<DomainP
     }
     Err(JoinError::Source(first_error.unwrap_or_else(|| SourceError::NoControllers {
         domain: target.domain.clone(),
-        cause: "none are listed".to_owned(),
+        cause: "none are configured".to_owned(),
     })))
 }
 
@@ -133,10 +133,12 @@ async fn certificate_to_trust(
     let chain = fetch_chain(target, controller).await?;
     let top = match chain.split_last() {
         Some((top, below)) if below.is_empty() || trust::is_ca(top) => top,
-        _ => chain.first().ok_or_else(|| failed("it shows no certificate".to_owned()))?,
+        _ => {
+            chain.first().ok_or_else(|| failed("the server presented no certificate".to_owned()))?
+        }
     };
-    let described =
-        describe(top).ok_or_else(|| failed("its certificate cannot be read".to_owned()))?;
+    let described = describe(top)
+        .ok_or_else(|| failed("the server certificate cannot be parsed".to_owned()))?;
     Ok((described, chain.iter().filter_map(certificate_expiry).min()))
 }
 

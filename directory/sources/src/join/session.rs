@@ -297,7 +297,9 @@ async fn search(
         });
         entries.push(LdapEntry::new(&found.dn, texts.chain(found.bin_attrs)));
         if entries.len() > MAX_ENTRIES {
-            return Err(SourceError::TooLarge(format!("{MAX_ENTRIES} entries of one search")));
+            return Err(SourceError::TooLarge(format!(
+                "{MAX_ENTRIES} entries in one search result"
+            )));
         }
     }
     let result = stream.finish().await;
@@ -316,7 +318,7 @@ async fn search(
 }
 
 fn no_controllers_error(target: &JoinTarget) -> JoinError {
-    let cause = "none are listed".to_owned();
+    let cause = "none are configured".to_owned();
     SourceError::NoControllers { domain: target.domain.clone(), cause }.into()
 }
 

@@ -44,9 +44,9 @@ fn describe_trust(entry: &LdapEntry) -> Option<String> {
         _ => "an external domain",
     };
     let direction_text = match (direction & OUTBOUND != 0, direction & INBOUND != 0) {
-        (true, true) => "both trust each other",
-        (true, false) => "it is trusted, and does not trust this one",
-        (false, true) => "it trusts this one, and is not trusted",
+        (true, true) => "two-way trust",
+        (true, false) => "one-way outgoing trust (it is trusted)",
+        (false, true) => "one-way incoming trust (it is not trusted)",
         // The trust is disabled.
         (false, false) => return None,
     };
@@ -71,10 +71,15 @@ mod tests {
                 .unwrap_or_default()
         };
         for (direction, attributes, kind, want) in [
-            ("3", "32", "2", "b.test: a domain of the same forest, both trust each other"),
-            ("2", "8", "2", "b.test: another forest, it is trusted, and does not trust this one"),
-            ("1", "0", "2", "b.test: an external domain, it trusts this one, and is not trusted"),
-            ("3", "1", "3", "b.test: a Kerberos realm, both trust each other"),
+            ("3", "32", "2", "b.test: a domain of the same forest, two-way trust"),
+            ("2", "8", "2", "b.test: another forest, one-way outgoing trust (it is trusted)"),
+            (
+                "1",
+                "0",
+                "2",
+                "b.test: an external domain, one-way incoming trust (it is not trusted)",
+            ),
+            ("3", "1", "3", "b.test: a Kerberos realm, two-way trust"),
             ("0", "0", "2", ""),
         ] {
             assert_eq!(trust(direction, attributes, kind), want);

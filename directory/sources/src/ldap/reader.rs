@@ -83,9 +83,9 @@ impl LdapReader {
         if reader.bases.is_empty() {
             reader.bases = match spec.base.trim() {
                 "" => vec![reader.naming_context.clone().ok_or_else(|| {
-                    reader
-                        .connection
-                        .invalid_response("its rootDSE names no naming context: enter the base")
+                    reader.connection.invalid_response(
+                        "its rootDSE lists no naming context; specify the search base",
+                    )
                 })?],
                 base => vec![base.to_owned()],
             };

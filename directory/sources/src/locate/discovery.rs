@@ -59,8 +59,11 @@ async fn query_dns(spec: &SourceSpec, domain: &str) -> Result<DiscoveredHosts, S
     let all: Vec<String> = named.into_iter().filter(is_in_domain).collect();
     if all.is_empty() {
         return Err(match has_records {
-            false => "DNS has no such records".to_owned(),
-            true => "DNS names only hosts of other domains: list the controllers".to_owned(),
+            false => "DNS has no SRV records for them".to_owned(),
+            true => {
+                "the SRV records list only hosts in other domains; specify the domain controllers"
+                    .to_owned()
+            }
         });
     }
     let mut near = Vec::new();

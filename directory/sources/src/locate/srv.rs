@@ -22,7 +22,7 @@ pub(super) fn resolver() -> Result<TokioResolver, String> {
 pub(super) async fn lookup_hosts(name: &str) -> Result<Vec<String>, String> {
     let response = timeout(DNS_TIMEOUT, resolver()?.srv_lookup(format!("{name}.")))
         .await
-        .map_err(|_| "DNS did not answer in time".to_owned())?
+        .map_err(|_| "the DNS query timed out".to_owned())?
         .map_err(|e| e.to_string())?;
     let records = response.answers().iter().filter_map(|record| match &record.data {
         RData::SRV(srv) => Some(SrvRecord {

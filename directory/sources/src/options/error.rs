@@ -3,9 +3,9 @@
 /// The reason why a source's options are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OptionsError {
-    #[error("there is no field {0:?}; the fields are {1}")]
+    #[error("unknown field {0:?}; the valid fields are {1}")]
     UnknownField(String, String),
-    #[error("there is no class of entries {0:?}; the classes are {1}")]
+    #[error("unknown entry class {0:?}; the valid classes are {1}")]
     UnknownClass(String, String),
     /// An attribute name or a rule is malformed.
     #[error("{field}: {text:?} is not {expected}")]
@@ -16,18 +16,21 @@ pub enum OptionsError {
         expected: &'static str,
     },
     /// The password cache lifetime exceeds this maximum, in hours.
-    #[error("passwords are kept for {0} hours at most")]
+    #[error("passwords can be cached for at most {0} hours")]
     CacheTimeTooLong(u64),
     /// A required field has no attribute.
     #[error("the field {0} needs an attribute")]
     MissingField(&'static str),
-    #[error("{0:?} is not an LDAP filter; write it as in (department=Sales), brackets in pairs")]
+    #[error(
+        "{0:?} is not an LDAP filter; use a filter such as (department=Sales), with balanced \
+         parentheses"
+    )]
     BadFilter(String),
     /// A search base is not a valid DN.
     #[error("{0:?} is not a distinguished name")]
     BadBase(String),
     /// A list exceeds its limit.
-    #[error("more than {0}")]
+    #[error("the mapping has more than {0}")]
     TooMany(String),
     /// The stored document cannot be parsed.
     #[error("the mapping cannot be read: {0}")]

@@ -136,23 +136,24 @@ macro_rules! fields {
 }
 
 fields! {
-    Key "key" "what an entry is known by for ever; it must never be used again for another"
+    Key "key" "permanent unique identifier of the entry; it must never be reused"
         ad []
         od ["apple-generateduid", "entryUUID"]
         ldap ["entryUUID", "nsUniqueId", "ipaUniqueID"]
-    Login "login" "login name; also the local part of the address"
+    Login "login" "sign-in name; also the local part of the address"
         ad []
         od ["uid"]
         ldap ["uid"]
-    FurtherLogins "further_logins" "further names to sign on with; all values of all attributes"
+    FurtherLogins "further_logins" "additional sign-in names; all values of all attributes are used"
         ad []
         od ["uid"]
         ldap ["uid"]
-    DisplayName "display_name" "name as it is shown"
+    DisplayName "display_name" "display name"
         ad ["displayName", "cn", "sAMAccountName"]
         od ["apple-resource-title", "displayName", "apple-group-realname", "cn"]
         ldap ["displayName", "cn"]
-    Addresses "addresses" "mail addresses; all values of all attributes, those with `SMTP:` before them first"
+    Addresses "addresses" "email addresses; all values of all attributes are used, those \
+        prefixed with `SMTP:` first"
         ad ["mail", "proxyAddresses"]
         od ["mail", "apple-emailcontacts"]
         ldap ["mailPrimaryAddress", "mailAlternativeAddress", "mail", "mailAlternateAddress", "mailLocalAddress", "rfc822Mailbox"]
@@ -175,13 +176,13 @@ fields! {
         ad ["mobile"] od ["mobile"] ldap ["mobile"]
     Fax "fax" "fax"
         ad ["facsimileTelephoneNumber"] od ["facsimileTelephoneNumber"] ldap ["facsimileTelephoneNumber"]
-    HomePhone "home_phone" "telephone at home"
+    HomePhone "home_phone" "home telephone"
         ad ["homePhone"] od ["homePhone"] ldap ["homePhone"]
     Street "street" "street"
         ad ["streetAddress"] od ["street"] ldap ["street"]
     PostalCode "postal_code" "postal code"
         ad ["postalCode"] od ["postalCode"] ldap ["postalCode"]
-    City "city" "town"
+    City "city" "city"
         ad ["l"] od ["l"] ldap ["l"]
     State "state" "state or province"
         ad ["st"] od ["st"] ldap ["st"]
@@ -189,33 +190,39 @@ fields! {
         ad ["co"] od ["c", "co"] ldap ["c", "co"]
     Photo "photo" "photo (JPEG), at most 100 KiB"
         ad [] od ["jpegPhoto"] ldap ["jpegPhoto"]
-    Principals "principals" "Kerberos principals, besides login name and realm; those of other realms are left out"
+    Principals "principals" "Kerberos principals in addition to the sign-in name with the realm; \
+        principals of other realms are ignored"
         ad [] od ["authAuthority"] ldap ["krbPrincipalName"]
-    Expires "expires" "when the account expires: attribute and form, `filetime`, `days` (since 1970) or `time`"
+    Expires "expires" "account expiry: an attribute and its format, which is `filetime`, `days` \
+        (since 1970) or `time`"
         ad ["accountExpires:filetime"] od [] ldap ["shadowExpire:days", "krbPrincipalExpiration:time"]
-    Disabled "disabled" "who may not sign on: `attribute=value`, `attribute~part`, `attribute&bits`, `attribute=*`"
+    Disabled "disabled" "rules that identify disabled accounts: `attribute=value`, \
+        `attribute~part`, `attribute&bits`, `attribute=*`"
         ad ["userAccountControl&2"] od ["authAuthority~;DisabledUser;"]
         ldap ["nsAccountLock=TRUE", "pwdAccountLockedTime=000001010000Z"]
-    GroupName "group_name" "name of a group"
+    GroupName "group_name" "group name"
         ad [] od ["cn"] ldap ["cn"]
-    MembersByName "members_by_name" "members of a group as distinguished names"
+    MembersByName "members_by_name" "group members, as distinguished names"
         ad [] od ["member", "uniqueMember"] ldap ["member", "uniqueMember"]
-    MembersByLogin "members_by_login" "members of a group as login names"
+    MembersByLogin "members_by_login" "group members, as sign-in names"
         ad [] od ["memberUid"] ldap ["memberUid"]
-    MembersByKey "members_by_key" "members of a group, users and groups, as keys"
+    MembersByKey "members_by_key" "group members (users and groups), as keys"
         ad [] od ["apple-group-memberguid", "apple-group-nestedgroup"] ldap []
-    Resource "resource" "which users are no people but rooms or things to book; rules as of `disabled`"
+    Resource "resource" "rules that identify users as rooms or equipment; same syntax as `disabled`"
         ad ["msExchResourceMetaData~ResourceType:", "msExchRecipientDisplayType=7", "msExchRecipientDisplayType=8"]
         od [] ldap []
-    Capacity "capacity" "how many people a room holds"
+    Capacity "capacity" "room capacity"
         ad ["msExchResourceCapacity"] od ["apple-resource-capacity"] ldap []
-    ResourceKind "resource_kind" "what a resource is: a room if it is empty, holds `room` or is 7, equipment otherwise"
+    ResourceKind "resource_kind" "resource type: a room if the value is empty, contains `room` \
+        or is 7, otherwise equipment"
         ad ["msExchResourceMetaData", "msExchRecipientDisplayType"] od ["apple-resource-type"] ldap []
-    Hidden "hidden" "who is not shown in the address book; rules as of `disabled`"
+    Hidden "hidden" "rules that hide entries from the global address list; same syntax as \
+        `disabled`"
         ad ["msExchHideFromAddressLists=TRUE"] od [] ldap []
-    Shared "shared" "which of the disabled users are shared mailboxes; rules as of `disabled`"
+    Shared "shared" "rules that identify disabled users as shared mailboxes; same syntax as \
+        `disabled`"
         ad ["msExchRecipientTypeDetails=4", "msExchRecipientTypeDetails=34359738368"] od [] ldap []
-    Delegates "delegates" "users and groups who open a shared mailbox, as distinguished names"
+    Delegates "delegates" "users and groups with access to a shared mailbox, as distinguished names"
         ad ["msExchDelegateListLink"] od [] ldap []
 }
 
@@ -261,7 +268,7 @@ pub(super) fn find_class(name: &str) -> Option<&'static ClassRow> {
 
 /// Renders the tables as Markdown for the guide.
 pub fn mapping_markdown(kind: SourceKind) -> String {
-    let mut out = String::from("| field | what it is | attributes |\n| --- | --- | --- |\n");
+    let mut out = String::from("| Field | Description | Attributes |\n| --- | --- | --- |\n");
     let code = |text: &str| format!("`{}`", text.replace('|', "\\|"));
     for row in FIELDS.iter().filter(|row| !row.defaults(kind).is_empty()) {
         let attributes: Vec<_> = row.defaults(kind).iter().map(|name| code(name)).collect();
@@ -269,7 +276,7 @@ pub fn mapping_markdown(kind: SourceKind) -> String {
             &format!("| {} | {} | {} |\n", code(row.name), row.description, attributes.join(", "));
     }
     if kind != SourceKind::ActiveDirectory {
-        out += "\n| class | filter |\n| --- | --- |\n";
+        out += "\n| Class | Filter |\n| --- | --- |\n";
         for row in CLASSES {
             let filter = match row.default_filter(kind) {
                 "" => "none".to_owned(),

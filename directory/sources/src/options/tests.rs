@@ -38,17 +38,17 @@ fn invalid_options_are_rejected_with_a_reason() {
     };
     let many = vec!["a"; MAX_ATTRIBUTES + 1];
     for (options, expected) in [
-        (with("nonsense", &["cn"]), "there is no field \"nonsense\""),
-        (with("title", &["a b"]), "title: \"a b\" is not the name of an attribute"),
-        (with("title", &[""]), "is not the name of an attribute"),
-        (with("title", &["cn)(uid=*"]), "is not the name of an attribute"),
-        (with("title", &many), "more than 16 attributes of title"),
+        (with("nonsense", &["cn"]), "unknown field \"nonsense\""),
+        (with("title", &["a b"]), "title: \"a b\" is not an attribute name"),
+        (with("title", &[""]), "is not an attribute name"),
+        (with("title", &["cn)(uid=*"]), "is not an attribute name"),
+        (with("title", &many), "more than 16 attributes for title"),
         (with("disabled", &["nsAccountLock"]), "is not a rule such as"),
         (with("disabled", &["a&none"]), "is not a rule such as"),
-        (with("expires", &["shadowExpire:weeks"]), "with its form behind a colon"),
+        (with("expires", &["shadowExpire:weeks"]), "followed by a colon and its time format"),
         (with("key", &[]), "the field key needs an attribute"),
         (with("login", &[]), "the field login needs an attribute"),
-        (filters("people", "(cn=a)"), "there is no class of entries \"people\""),
+        (filters("people", "(cn=a)"), "unknown entry class \"people\""),
         (filters("users", "cn=a"), "is not an LDAP filter"),
         (filters("users", "(cn=a)(cn=b)"), "is not an LDAP filter"),
         (filters("users", "(cn=a"), "is not an LDAP filter"),
@@ -58,7 +58,7 @@ fn invalid_options_are_rejected_with_a_reason() {
         ),
         (
             SourceOptions { cached_passwords_hours: Some(8_761), ..SourceOptions::default() },
-            "kept for 8760 hours at most",
+            "cached for at most 8760 hours",
         ),
         (
             SourceOptions { realm: "A B".into(), ..SourceOptions::default() },

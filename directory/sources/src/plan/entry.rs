@@ -89,7 +89,7 @@ impl<'a> EntryPlanner<'a> {
         if before.is_none_or(|before| collided || !is_unchanged(before, &account, extra_addresses))
             && self.plan.changed.push(&account).is_err()
         {
-            self.plan.warnings.push(format!("{} is too large; it is left as it is", entry.dn));
+            self.plan.warnings.push(format!("{} is too large and was not updated", entry.dn));
         }
     }
 
@@ -130,7 +130,7 @@ impl<'a> EntryPlanner<'a> {
         let Self { plan, external_addresses, now_resources, to_disable, .. } = self;
         if external_addresses > 0 {
             plan.warnings.push(format!(
-                "{external_addresses} addresses are in domains that are not ours; they are left out"
+                "{external_addresses} addresses are in external domains and are skipped"
             ));
         }
         warn_of_users_now_resources(&now_resources, plan);
@@ -145,8 +145,9 @@ fn warn_of_users_now_resources(names: &[&str], plan: &mut SyncPlan) {
         return;
     }
     plan.warnings.push(format!(
-        "{} rooms or things of the directory are users here, from before: {}{}. Remove these users; they become rooms when \
-         everything is read again, once a day or after a change of the mapping",
+        "{} rooms or equipment entries in the directory already exist here as users: {}{}. \
+         Delete these users; they are recreated as resources at the next full synchronisation, \
+         which runs once a day and after a change of the mapping",
         names.len(),
         names.iter().take(MAX_LISTED).copied().collect::<Vec<_>>().join("; "),
         if names.len() > MAX_LISTED { "; …" } else { "" }

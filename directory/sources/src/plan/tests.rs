@@ -571,7 +571,7 @@ fn duplicate_key_stays_with_the_known_entry() {
         let plan = run(&mapping(), &previous, &full(entries));
         assert_eq!(plan.changed.len(), 0, "{:?}", plan.accounts);
         assert_eq!(plan.warnings.len(), 1);
-        assert!(plan.warnings[0].ends_with("CN=mallory,DC=x is left out"), "{:?}", plan.warnings);
+        assert!(plan.warnings[0].ends_with("CN=mallory,DC=x is skipped"), "{:?}", plan.warnings);
     }
 }
 
@@ -588,7 +588,7 @@ fn rebuilt_directory_with_new_keys_changes_nothing() {
     let plan = run(&mapping(), &previous, &full(rebuilt));
     assert_eq!(plan.withheld, Some(WithheldRemovals { missing: 50, total: 50 }));
     assert!(plan.disables.is_empty() && plan.changed.is_empty() && plan.accounts.is_empty());
-    assert!(plan.warnings[0].contains("other keys"), "{:?}", plan.warnings);
+    assert!(plan.warnings[0].contains("different keys"), "{:?}", plan.warnings);
 }
 
 #[test]

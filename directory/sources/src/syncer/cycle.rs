@@ -168,7 +168,7 @@ impl SyncerInner {
     ) -> Result<(), SourceError> {
         if !plan.disables.is_empty() {
             let count = plan.disables.len();
-            tracing::warn!(target: "operation", source = spec.name, count, "accounts have left the directory");
+            tracing::warn!(target: "operation", source = spec.name, count, "accounts are no longer in the directory");
         }
         let watermark = reader.watermark();
         let mut proposer = BatchProposer::new(&self.directory, spec);
@@ -448,8 +448,9 @@ fn merge(result: &mut ReadResult, more: MappedEntries) {
 
 fn confirmation_message(withheld: WithheldRemovals) -> String {
     format!(
-        "{} of {} accounts are missing in the directory. None of them was disabled: they can still sign on. If they have really left, \
-         confirm it; if not, check the base, the filter and the rights of the account for reading.",
+        "{} of {} accounts are missing from the directory. None of them was disabled, so they \
+         can still sign in. If they were removed intentionally, confirm the removal. Otherwise \
+         check the search base, the filter and the permissions of the bind account.",
         withheld.missing, withheld.total
     )
 }

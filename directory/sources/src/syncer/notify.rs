@@ -46,7 +46,7 @@ async fn run(inner: Weak<SyncerInner>, id: SourceId, slot: &SourceSlot) {
         let Some(spec) = current_spec(&inner, id) else { return };
         let success = slot.status.lock().last_success;
         let Err(error) = listen(&inner, &spec, slot).await else { continue };
-        tracing::debug!(target: "debug", source = spec.name, %error, "no change notification; reading at intervals");
+        tracing::debug!(target: "debug", source = spec.name, %error, "change notification is unavailable; polling instead");
         // Retrying a rejected password would lock the account, so wait until a sync has succeeded
         // with it.
         let refused = matches!(error, SourceError::WrongPassword | SourceError::AccountRefused(_));

@@ -75,11 +75,11 @@ fn confirmed_deletions(
             missing.iter().filter(|key| !found.contains(*key)).cloned().collect()
         }
         Ok(_) => {
-            tracing::warn!(target: "warning", source, "a controller lacks accounts that another has: nobody is disabled by what it says");
+            tracing::warn!(target: "warning", source, "domain controller lacks accounts that another one has; no accounts are disabled");
             HashSet::new()
         }
         Err(error) => {
-            tracing::warn!(target: "warning", source, %error, "missing accounts could not be looked for");
+            tracing::warn!(target: "warning", source, %error, "cannot verify that the missing accounts were removed");
             HashSet::new()
         }
     }

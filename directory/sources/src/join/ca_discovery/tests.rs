@@ -16,9 +16,9 @@ fn issuer_of_a_pinned_certificate_is_found() {
     let found = find_issuers(&all, std::slice::from_ref(&leaf), HOST);
     assert_eq!(found, Ok(vec![root.der(), next.der(), issuing.der()]));
     let none = find_issuers(&all[..1], &[leaf], HOST).unwrap_err();
-    assert!(none.0.contains("publishes no authority that signed it"), "{none:?}");
+    assert!(none.0.contains("publishes no CA that signed the certificate"), "{none:?}");
     let by_address = find_issuers(&all, &[root.issue(server_params())], "10.0.0.1").unwrap_err();
-    assert!(by_address.0.contains("is for another name") && by_address.1.is_some());
+    assert!(by_address.0.contains("does not match the host name") && by_address.1.is_some());
 }
 
 #[test]
