@@ -370,7 +370,7 @@ pub enum ChangeRefusedError {
         owner: String,
     },
     /// A domain with this name already exists.
-    #[error("the domain {0} exists already")]
+    #[error("the domain {0} already exists")]
     DomainTaken(String),
     /// The name is empty, is too long, or contains invalid characters.
     #[error("{0:?} is not a valid name")]
@@ -385,50 +385,50 @@ pub enum ChangeRefusedError {
     #[error("this is the last full administrator")]
     LastAdministrator,
     /// Exactly one domain must be primary.
-    #[error("the primary domain cannot be removed; make another one primary first")]
+    #[error("the primary domain cannot be deleted; make another domain primary first")]
     PrimaryDomain,
     /// An ephemeral entry, invitation or move with this key already exists.
-    #[error("exists already")]
+    #[error("the entry already exists")]
     Exists,
     /// A value is out of range or too long. The text identifies the value.
     #[error("{0}")]
     Invalid(String),
-    #[error("this invitation is not known; make a new one")]
+    #[error("this invitation is unknown; create a new one")]
     InviteUnknown,
     /// Another node has already used the invitation.
-    #[error("this invitation has been used by node {0} already; make a new one")]
+    #[error("this invitation has already been used by node {0}; create a new one")]
     InviteUsed(u64),
-    #[error("this invitation has expired; make a new one")]
+    #[error("this invitation has expired; create a new one")]
     InviteExpired,
     /// An administrator has revoked the invitation.
-    #[error("this invitation was taken back by an administrator; make a new one")]
+    #[error("this invitation was revoked by an administrator; create a new one")]
     InviteRevoked,
     /// The invitation is for another host.
-    #[error("this invitation is only for the host {0}")]
+    #[error("this invitation is valid only for the host {0}")]
     InviteHost(String),
     /// Another member already has this host name.
-    #[error("{host} is node {node} already; remove that node first or use another host name")]
+    #[error("{host} is already node {node}; remove that node first or use another host name")]
     HostTaken {
         host: String,
         /// The node that has the host name.
         node: u64,
     },
     /// A current or former member has this key.
-    #[error("the key is that of node {0} already; a node needs a key of its own")]
+    #[error("node {0} already uses this key; each node needs its own key")]
     KeyTaken(u64),
     /// The node has been removed permanently.
-    #[error("node {0} was removed from the cluster and cannot come back under its old identity")]
+    #[error("node {0} was removed from the cluster and cannot rejoin under its old identity")]
     NodeRemoved(u64),
     /// Mailboxes would be lost; the text names the stores.
     #[error("{0}")]
     WouldLoseMailboxes(String),
     /// The change would leave no active node.
-    #[error("this is the last node of the cluster that is not being emptied")]
+    #[error("this is the last node of the cluster that is not being drained")]
     LastNode,
     /// The change requires a higher cluster level.
     #[error(
-        "this needs level {needed} of the cluster, which has agreed on level {agreed}: \
-         all nodes must run a program that knows it"
+        "this change requires cluster level {needed}, but the cluster is at level {agreed}: \
+         update all nodes to a version that supports it"
     )]
     LevelTooLow {
         /// The level that the change requires.
@@ -437,19 +437,19 @@ pub enum ChangeRefusedError {
         agreed: u32,
     },
     /// Some members do not support the level, or it is lower than the current cluster level.
-    #[error("the level cannot be set to {level}: {reason}")]
+    #[error("the cluster level cannot be set to {level}: {reason}")]
     BadLevel { level: u32, reason: String },
     /// The store's current state does not allow the operation. The text gives the reason.
     #[error("{0}")]
     StoreInUse(String),
     /// The mailbox is already being moved.
-    #[error("the mailbox of {0} is being moved already")]
+    #[error("the mailbox of {0} is already being moved")]
     MoveInProgress(String),
     /// The state transition is not valid for a mailbox move.
-    #[error("a move that is {from} cannot become {to}")]
+    #[error("a mailbox move cannot change from {from} to {to}")]
     InvalidMoveTransition { from: String, to: String },
     /// The account has been modified since the caller read it.
-    #[error("somebody else has changed this in the meantime")]
+    #[error("this item was modified by another request in the meantime")]
     ConcurrentModification,
 }
 
@@ -461,7 +461,7 @@ pub enum ChangeError {
     Refused(#[from] ChangeRefusedError),
     /// No response arrived in time. The change may or may not take effect, so the caller must check
     /// before it retries.
-    #[error("the settings cannot be changed at the moment: {0}")]
+    #[error("the configuration cannot be changed at the moment: {0}")]
     Unavailable(String),
     /// A disk failed, or the disk of the remote leader is full.
     #[error("storage failed: {0}")]
@@ -470,8 +470,8 @@ pub enum ChangeError {
     /// caller may retry. The text is empty or names the unreachable nodes, such as
     /// ` (node 2 does not answer)`.
     #[error(
-        "settings are read-only at the moment: this node reaches no majority of the cluster{0}; \
-         nothing was changed"
+        "settings are read-only at the moment: this node cannot reach a quorum of the \
+         cluster{0}; nothing was changed"
     )]
     NoQuorum(String),
     /// The disk of this node is full. Nothing was changed, and the directory can still be read.

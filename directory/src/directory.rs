@@ -134,7 +134,7 @@ impl Directory {
         let (level, agreed) = (node.level(), live.index.read().configuration.level);
         if agreed > level {
             let text = format!(
-                "the cluster has agreed on level {agreed}, this node takes part up to level {level}"
+                "the cluster is at level {agreed}, but this node supports only up to level {level}"
             );
             return Err(MachineError::Corrupt(text).into());
         }
@@ -180,7 +180,7 @@ impl Directory {
             .map_err(|error| ChangeRefusedError::Invalid(error.to_string()))?;
         let response = self.propose(command).await?;
         let response = decode_response(&response)
-            .map_err(|error| ChangeError::Unavailable(format!("unknown answer: {error}")))?;
+            .map_err(|error| ChangeError::Unavailable(format!("unrecognised response: {error}")))?;
         Ok(response?)
     }
 
@@ -195,7 +195,7 @@ impl Directory {
             return Err(ChangeRefusedError::LevelTooLow { needed, agreed }.into());
         }
         let raise = Change::SetLevel(self.inner.level);
-        Box::pin(self.change(Actor::System("level of the program".into()), raise)).await
+        Box::pin(self.change(Actor::System("cluster level upgrade".into()), raise)).await
     }
 
     /// Returns whether changes that require `level` can be made: either the cluster has reached
@@ -229,7 +229,7 @@ impl Directory {
             return None;
         }
         let missing = submit::describe_unreachable_voters(&self.inner.group, &*self.inner.network);
-        Some(format!("this node reaches no majority of the cluster{missing}"))
+        Some(format!("this node cannot reach a quorum of the cluster{missing}"))
     }
 
     /// Returns whether setup is complete, that is, whether a primary domain exists.
@@ -794,7 +794,7 @@ impl Directory {
     pub async fn purge_expired(&self, before: Timestamp) -> Result<(), ChangeError> {
         let purge = Change::PurgeExpired(before);
         while self.level() >= purge.level() && self.read(|index| index.has_expired(before)) {
-            self.change(Actor::System("sign-on state has expired".into()), purge.clone()).await?;
+            self.change(Actor::System("expiry of sign-in state".into()), purge.clone()).await?;
         }
         Ok(())
     }

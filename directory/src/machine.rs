@@ -159,7 +159,8 @@ pub fn read_cluster_level(folder: &Path) -> Result<u32, MachineError> {
 fn check_level(db: &Connection) -> Result<(), MachineError> {
     match metadata::level(db)? {
         agreed if agreed > LEVEL => Err(MachineError::Corrupt(format!(
-            "the cluster has agreed on level {agreed}, this program knows level {LEVEL}: start a newer one"
+            "the cluster is at level {agreed}, but this version supports only level {LEVEL}: \
+             install a newer version"
         ))),
         _ => Ok(()),
     }
@@ -168,7 +169,7 @@ fn check_level(db: &Connection) -> Result<(), MachineError> {
 fn encode_response(response: &ProposalResult) -> Result<Bytes, MachineError> {
     postcard::to_allocvec(response)
         .map(Bytes::from)
-        .map_err(|e| MachineError::Corrupt(format!("answer cannot be written: {e}")))
+        .map_err(|e| MachineError::Corrupt(format!("cannot encode the response: {e}")))
 }
 
 /// Decodes the response to a proposal, in the current format or in that of level 1.
@@ -188,7 +189,7 @@ fn apply_command(
     effect: &mut CommandEffect,
 ) -> CommandResult<Bytes> {
     let Ok(proposal) = postcard::from_bytes::<Proposal>(&command.data) else {
-        let text = "the command cannot be read; it comes from another version";
+        let text = "cannot decode the command: it comes from another version";
         return Err(ChangeRefusedError::Invalid(text.into()).into());
     };
     let id = proposal.id.to_be_bytes();
@@ -297,7 +298,10 @@ impl CommandContext<'_> {
             Change::RemoveStore(id) => self.remove_store(id),
             Change::PutMove(request) => self.put_move(request),
             Change::MoveState { id, state } => self.move_state(id, state),
-            _ => Err(ChangeRefusedError::Invalid("the change is not known".into()).into()),
+            _ => {
+                Err(ChangeRefusedError::Invalid("this type of change is not supported".into())
+                    .into())
+            }
         }
     }
 

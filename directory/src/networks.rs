@@ -40,7 +40,7 @@ pub fn network_group_names(list: &str) -> Result<Vec<&str>, String> {
     let parts = || list.split(',').map(str::trim).filter(|part| !part.is_empty());
     let names: Vec<&str> = parts().filter_map(|part| part.strip_prefix('@')).collect();
     if let Some(bad) = names.iter().find(|name| !NetworkGroup::is_valid_name(name)) {
-        return Err(format!("{bad:?} cannot be the name of a group"));
+        return Err(format!("{bad:?} is not a valid network group name"));
     }
     let rest: Vec<&str> = parts().filter(|part| !part.starts_with('@')).collect();
     parse_networks(&rest.join(","))?;
@@ -54,7 +54,7 @@ pub fn parse_networks(list: &str) -> Result<Vec<IpNet>, String> {
         .map(|part| {
             let address = || part.parse::<IpAddr>().map(IpNet::from);
             let network = part.parse::<IpNet>().or_else(|_| address());
-            network.map_err(|_| format!("{part:?} is no network such as 192.0.2.0/24"))
+            network.map_err(|_| format!("{part:?} is not a network such as 192.0.2.0/24"))
         })
         .collect()
 }

@@ -139,7 +139,7 @@ pub fn parse_hosts(list: &str) -> Result<Vec<String>, String> {
     parts
         .map(|part| {
             crate::name::domain(part)
-                .ok_or_else(|| format!("{part:?} is no host name such as mail.example.com"))
+                .ok_or_else(|| format!("{part:?} is not a host name such as mail.example.com"))
         })
         .collect()
 }
@@ -154,7 +154,9 @@ pub fn parse_domain_addresses(list: &str) -> Result<Vec<(IpAddr, String)>, Strin
         Some((address.to_canonical(), crate::name::domain(domain.trim())?))
     };
     parts
-        .map(|part| read(part).ok_or_else(|| format!("{part:?} is not like 192.0.2.7=example.com")))
+        .map(|part| {
+            read(part).ok_or_else(|| format!("{part:?} is not of the form 192.0.2.7=example.com"))
+        })
         .collect()
 }
 
@@ -234,7 +236,7 @@ pub fn settings_markdown() -> String {
 /// Formats the allowed values of a [`SettingType::Choice`].
 fn format_choices(of: &[&str], quote: &str) -> String {
     let named = |value: &&str| match value.is_empty() {
-        true => "nothing".to_owned(),
+        true => "empty".to_owned(),
         false => format!("{quote}{value}{quote}"),
     };
     let all: Vec<String> = of.iter().map(named).collect();
@@ -245,7 +247,7 @@ impl SettingSpec {
     /// Validates a value against the type and bounds, and returns its normal form. The error
     /// describes the expected value.
     pub fn validate(&self, value: &str) -> Result<String, String> {
-        let error = |expected: String| format!("{} wants {expected}", self.name);
+        let error = |expected: String| format!("{} must be {expected}", self.name);
         match self.kind {
             SettingType::Bool => serde_json::from_str::<bool>(value)
                 .map(|value| value.to_string())
@@ -259,7 +261,7 @@ impl SettingSpec {
                 .ok()
                 .filter(|text| of.contains(&text.as_str()))
                 .map(|text| serde_json::Value::String(text).to_string())
-                .ok_or_else(|| error(format!("one of these: {}", format_choices(of, "\"")))),
+                .ok_or_else(|| error(format!("one of {}", format_choices(of, "\"")))),
             SettingType::Text { max }
             | SettingType::Hosts { max }
             | SettingType::DomainAddresses { max }
@@ -267,18 +269,21 @@ impl SettingSpec {
                 let text = serde_json::from_str::<String>(value)
                     .ok()
                     .filter(|text| text.len() <= max)
-                    .ok_or_else(|| error(format!("a text of at most {max} bytes, in quotes")))?;
+                    .ok_or_else(|| error(format!("a quoted string of at most {max} bytes")))?;
                 match self.kind {
                     SettingType::Hosts { .. } => {
-                        parse_hosts(&text).map_err(|what| error(format!("host names; {what}")))?;
+                        parse_hosts(&text)
+                            .map_err(|what| error(format!("a list of host names; {what}")))?;
                     }
                     SettingType::DomainAddresses { .. } => {
                         let read = parse_domain_addresses(&text);
-                        read.map_err(|what| error(format!("addresses with domains; {what}")))?;
+                        read.map_err(|what| {
+                            error(format!("a list of IP addresses with domains; {what}"))
+                        })?;
                     }
                     SettingType::Networks { .. } => {
                         let read = crate::network_group_names(&text);
-                        read.map_err(|what| error(format!("networks; {what}")))?;
+                        read.map_err(|what| error(format!("a list of networks; {what}")))?;
                     }
                     _ => {}
                 }
@@ -307,32 +312,33 @@ settings! {
     /// never count against the client's IP address.
     SMTP_TRUSTED_NETWORKS = "smtp.trusted_networks", SettingType::Networks { max: 4096 }, "\"\"", since 7;
     /// Action for mail that fails DMARC when the sender's domain requests rejection or quarantine:
-    /// `domain` follows the domain's policy, `junk` at most delivers the message to Junk, and
-    /// `nothing` only counts the failure.
-    FILTER_DMARC_POLICY = "filter.policy", SettingType::Choice { of: &["domain", "junk", "nothing"] }, "\"domain\"", since 9;
-    /// Spam score at or above which external mail is delivered to Junk. 0 disables this action.
+    /// `domain` follows the domain's policy, `junk` at most delivers the message to the Junk
+    /// folder, and `nothing` only counts the failure.
+    FILTER_DMARC_POLICY = "filter.policy", SettingType::Choice { of: &["domain", "junk", "empty"] }, "\"domain\"", since 9;
+    /// Spam score at or above which external mail is delivered to the Junk folder. 0 disables this
+    /// action.
     FILTER_JUNK_SCORE = "filter.junk_points", integer(0, 100), "6", since 9;
     /// Spam score at or above which external mail is rejected. 0 disables this action.
     FILTER_REJECT_SCORE = "filter.refuse_points", integer(0, 100), "0", since 9;
-    /// Comma-separated DNS block lists (DNSBLs) of IP addresses, such as `zen.spamhaus.org`. By
+    /// Comma-separated DNS block lists (DNSBL, RBL) of IP addresses, such as `zen.spamhaus.org`. By
     /// adding a list, you accept its terms of use. If the list requires an access key, the key is
     /// part of the name. If empty, no list is queried.
     FILTER_DNSBLS = "filter.address_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
-    /// DNS block lists of the domains that links in spam point to (URIBLs), in the same format as
-    /// `filter.address_lists`.
+    /// DNS block lists of the domains that links in spam point to (URIBL), in the same format as
+    /// `filter.dnsbl`.
     FILTER_URIBLS = "filter.link_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
-    /// Comma-separated spam trap addresses that nobody uses. Anyone who sends to them is treated as
-    /// a spammer, and other mail is compared with those messages.
+    /// Comma-separated unused addresses that serve as spam traps (honeypots). Senders to them are
+    /// treated as spammers, and other mail is compared with those messages.
     FILTER_SPAM_TRAPS = "filter.traps", SettingType::Text { max: 4096 }, "\"\"", since 9;
-    /// An external spam filter that also scores external mail: `rspamd://host:11333` or
-    /// `spamd://host:783`. If empty, none is used.
+    /// External spam filter that also scores external mail: `rspamd://host:11333` for Rspamd or
+    /// `spamd://host:783` for SpamAssassin. If empty, none is used.
     FILTER_EXTERNAL_SCORER = "filter.rater", SettingType::Text { max: 512 }, "\"\"", since 9;
-    /// Comma-separated virus scanners: `clamd://host:3310`, `icap://host:1344/service` or
-    /// `milter://host:7357`. The first scanner that responds decides. If empty, mail is not
-    /// scanned.
+    /// Comma-separated antivirus scanners: `clamd://host:3310` (ClamAV), `icap://host:1344/service`
+    /// or `milter://host:7357`. The first scanner that responds decides. If empty, mail is not
+    /// scanned for viruses.
     FILTER_SCANNERS = "filter.scanners", SettingType::Text { max: 2048 }, "\"\"", since 9;
-    /// Minutes that mail waits for an unresponsive virus scanner. After this timeout, the mail is
-    /// delivered and marked as not scanned. With 0, mail waits until a scanner responds.
+    /// Minutes that mail waits for an unresponsive antivirus scanner. After this timeout, the mail
+    /// is delivered and marked as not scanned. With 0, mail waits until a scanner responds.
     FILTER_SCANNER_TIMEOUT = "filter.scanner_patience_minutes", integer(0, 10_080), "30", since 9;
     /// Action for mail with an executable or script attached, including inside archives.
     ATTACHMENTS_EXECUTABLES = "attachments.programs", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"refuse\"", since 9;
@@ -352,13 +358,14 @@ settings! {
     /// covers mail that is verified as coming from them, and mail sent to the local addresses in
     /// the list, including groups.
     ATTACHMENTS_EXEMPT = "attachments.exempt", SettingType::Text { max: 4096 }, "\"\"", since 9;
-    /// Comma-separated networks of devices and applications that may send external mail without
-    /// signing in, such as scanners and telephone systems.
+    /// Comma-separated networks of devices and applications that may relay mail to external
+    /// recipients without authentication, such as scanners and telephone systems.
     SMTP_SENDING_NETWORKS = "smtp.sending_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
-    /// Maximum number of external recipients per user per hour. 0 means unlimited. This limits the
-    /// damage from a compromised account.
+    /// Maximum number of external recipients per user per hour. 0 means unlimited. This outbound
+    /// rate limit reduces the damage from a compromised account.
     EXTERNAL_RECIPIENTS_HOURLY = "smtp.outside_recipients_hourly", integer(0, 1_000_000), "500", since 9;
-    /// Maximum number of external recipients per user per day. 0 means unlimited.
+    /// Maximum number of external recipients per user per day (outbound rate limit). 0 means
+    /// unlimited.
     EXTERNAL_RECIPIENTS_DAILY = "smtp.outside_recipients_daily", integer(0, 10_000_000), "2000", since 9;
     /// The MTA-STS policy mode for your servers: `testing` asks senders to report TLS failures,
     /// `enforce` makes them defer mail rather than send it unencrypted, and `none` announces no
@@ -377,26 +384,26 @@ settings! {
     SESSIONS_TOTAL = "sessions.total", integer(10, 1_000_000), "10000";
     /// Idle timeout for a client that has signed in, in seconds.
     SESSION_IDLE = "sessions.idle_seconds", integer(60, 86_400), "1800";
-    /// Number of failed sign-in attempts for one account within the window before the account is
-    /// locked out.
+    /// Number of failed sign-in attempts for one account within `auth.lockout.seconds` before the
+    /// account is locked out (brute-force protection).
     LOCKOUT_ACCOUNT = "auth.lockout.account_failures", integer(3, 1_000), "10";
-    /// Number of failed sign-in attempts from one IP address within the window before the address
-    /// is locked out.
+    /// Number of failed sign-in attempts from one IP address within `auth.lockout.seconds` before
+    /// the address is locked out (brute-force protection).
     LOCKOUT_ADDRESS = "auth.lockout.address_failures", integer(3, 100_000), "50";
     /// Duration of a lockout and of the window in which failures are counted, in seconds.
     LOCKOUT_SECONDS = "auth.lockout.seconds", integer(10, 86_400), "300";
     /// Minimum number of characters in a local user's new password.
     PASSWORD_MIN_LENGTH = "auth.password.min_length", integer(10, 128), "10", since 5;
-    /// Minimum number of character classes in a local user's new password. The classes are
-    /// lower-case letters, upper-case letters, digits and other characters.
+    /// Minimum number of character classes in a local user's new password (password complexity).
+    /// The classes are lower-case letters, upper-case letters, digits and other characters.
     PASSWORD_CLASSES = "auth.password.classes", integer(1, 4), "1", since 5;
     /// Number of recent passwords, including the current one, that a local user cannot reuse. 0
     /// disables the password history.
     PASSWORD_HISTORY = "auth.password.history", integer(0, 24), "0", since 5;
     /// Days after which a local user must change the password. With 0, passwords never expire.
     PASSWORD_MAX_AGE = "auth.password.max_age_days", integer(0, 3_650), "0", since 5;
-    /// Verify the passwords of mapped users with Kerberos, validated against the keytab, instead of
-    /// with an LDAP bind.
+    /// Verify the passwords of directory users with Kerberos, validated against the keytab, instead
+    /// of with an LDAP bind.
     PASSWORD_BY_KERBEROS = "auth.password_by_kerberos", SettingType::Bool, "false", since 2;
     /// When to offer SCRAM-SHA-256: `auto` (if the passwords of all users are known here and work
     /// with it), `always` or `never`. Clients that are offered it do not fall back to another
@@ -406,8 +413,8 @@ settings! {
     /// to SCRAM-SHA-256. mutt and neomutt then select it but fail to complete it. Clients that are
     /// configured to use it can always do so.
     SCRAM_PLUS = "auth.scram_plus", SettingType::Bool, "false", since 7;
-    /// Request a certificate from mail and address book clients, with which they can sign in (SASL
-    /// EXTERNAL).
+    /// Request a TLS client certificate from mail and address book clients, with which they can
+    /// sign in (SASL EXTERNAL).
     CLIENT_CERTIFICATES = "auth.certificates.ask", SettingType::Bool, "false", since 5;
     /// CA certificates, in PEM format, that are trusted to issue client certificates that identify
     /// a user by UPN or address. If empty, only certificates that are registered for a user are
@@ -434,11 +441,12 @@ settings! {
     /// Maximum clock skew of the timestamp in an NTLM response, in seconds.
     NTLM_MAX_SKEW = "auth.ntlm.max_skew_seconds", integer(30, 604_800), "1800", since 5;
     /// Additional host names by which clients reach the nodes, such as a name that resolves to all
-    /// of them. They are included in the certificates that the nodes generate.
+    /// of them. They are included as subject alternative names in the certificates that the nodes
+    /// generate.
     TLS_NAMES = "tls.names", SettingType::Hosts { max: 4096 }, "\"\"", since 5;
-    /// Obtain and renew the client-facing certificate from a CA with ACME (RFC 8555). Setting this
-    /// to `true` accepts the CA's terms of service. The CA connects to port 443 of the nodes to
-    /// validate each name.
+    /// Obtain and renew the TLS certificate for clients from Let's Encrypt or another CA with ACME
+    /// (RFC 8555). Setting this to `true` accepts the CA's terms of service. The CA connects to
+    /// port 443 of the nodes to validate each name.
     ACME = "tls.acme.agreed", SettingType::Bool, "false", since 7;
     /// ACME directory URL of the CA. The default is Let's Encrypt.
     ACME_DIRECTORY = "tls.acme.directory", SettingType::Text { max: 512 }, "\"https://acme-v02.api.letsencrypt.org/directory\"", since 7;
@@ -450,25 +458,25 @@ settings! {
     /// CA certificates, in PEM format, that are trusted for the ACME directory URL. If empty, the
     /// system's trust store is used.
     ACME_CAS = "tls.acme.authorities", SettingType::Text { max: 65536 }, "\"\"", since 7;
-    /// Allow computers outside the office network to obtain Kerberos tickets over HTTPS (MS-KKDCP,
-    /// path /KdcProxy).
+    /// Act as a KDC proxy, through which computers on external networks obtain Kerberos tickets
+    /// over HTTPS (MS-KKDCP, path /KdcProxy).
     KDC_PROXY = "http.kdc_proxy", SettingType::Bool, "false", since 5;
     /// Comma-separated networks that are exempt from IP address lockout, such as proxies and
     /// third-party webmail servers.
     LOCKOUT_EXEMPT = "auth.lockout.exempt_networks", SettingType::Networks { max: 4096 }, "\"\"", since 5;
-    /// Maximum number of wrong passwords per account that are forwarded to its directory within the
-    /// window. Keep this below the directory's own lockout threshold.
+    /// Maximum number of wrong passwords per account that are forwarded to its directory within
+    /// `auth.upstream.seconds`. Keep this below the directory's own lockout threshold.
     UPSTREAM_FAILURES = "auth.upstream.failures", integer(1, 20), "3", since 5;
     /// Duration of the window for `auth.upstream.failures`, in seconds. The same wrong password is
     /// not forwarded twice within it.
     UPSTREAM_SECONDS = "auth.upstream.seconds", integer(60, 86_400), "1800", since 5;
-    /// Hours for which a mapped user's last valid password is accepted while the directory is
+    /// Hours for which a directory user's last valid password is accepted while the directory is
     /// unreachable. 0 disables cached passwords.
     CACHED_PASSWORDS_HOURS = "auth.cached_passwords_hours", integer(0, 8_760), "72", since 5;
-    /// Require users who have a second factor to use app passwords or Kerberos tickets everywhere
-    /// except in the web UI.
+    /// Require users with two-factor authentication (2FA, TOTP) to use app passwords or Kerberos
+    /// tickets everywhere except in webmail and the admin console.
     TOTP_APP_PASSWORDS_ONLY = "auth.totp.app_passwords_only", SettingType::Bool, "true", since 5;
-    /// Maximum lifetime of a web session, in seconds.
+    /// Maximum lifetime of a webmail or admin console session, in seconds.
     WEB_SESSION = "http.session_seconds", integer(300, 2_592_000), "43200";
     /// Seconds without keyboard or mouse activity after which a web session ends. 0 disables the
     /// idle timeout.
@@ -479,23 +487,24 @@ settings! {
     /// Let the nodes fetch remote images in messages for users who choose to view them. Otherwise
     /// remote images are never shown.
     WEB_REMOTE_IMAGES = "http.remote_pictures", SettingType::Bool, "true", since 11;
-    /// Maximum number of entries that one address book search returns.
+    /// Maximum number of entries that one LDAP search of the global address list returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
-    /// Time limit of one address book search, in seconds.
+    /// Time limit of one LDAP search of the global address list, in seconds.
     LDAP_TIME_LIMIT = "ldap.time_limit_seconds", integer(1, 3_600), "30";
-    /// Duration of the window in which each node counts a user's address book searches and returned
+    /// Duration of the window in which each node counts a user's LDAP searches and returned
     /// entries, in seconds.
     LDAP_USER_WINDOW = "ldap.user_window_seconds", integer(1, 86_400), "3600", since 5;
-    /// Maximum number of address book searches per user within the window. 0 means unlimited.
-    LDAP_USER_SEARCHES = "ldap.user_searches", integer(0, 1_000_000_000), "20000", since 5;
-    /// Maximum number of address book entries returned to one user within the window. 0 means
+    /// Maximum number of LDAP searches per user within `ldap.user_window_seconds`. 0 means
     /// unlimited.
+    LDAP_USER_SEARCHES = "ldap.user_searches", integer(0, 1_000_000_000), "20000", since 5;
+    /// Maximum number of LDAP entries returned to one user within `ldap.user_window_seconds`. 0
+    /// means unlimited.
     LDAP_USER_ENTRIES = "ldap.user_entries", integer(0, 1_000_000_000), "100000", since 5;
-    /// Restrict each user's address book to the people, groups and rooms of the user's own domain.
-    /// This is intended for organisations that share a server.
+    /// Restrict the global address list to the users, contacts, groups and rooms of each user's own
+    /// domain. This is intended for organisations that share a server (multi-tenancy).
     LDAP_OWN_DOMAIN_ONLY = "ldap.own_domain_only", SettingType::Bool, "false", since 7;
-    /// Language by which the address book is sorted, such as `de` or `de-u-co-phonebk`. If empty, a
-    /// language-neutral order is used.
+    /// Language by which the global address list is sorted, such as `de` or `de-u-co-phonebk`. If
+    /// empty, a language-neutral order is used.
     LDAP_SORT_LANGUAGE = "ldap.sort_language", SettingType::Text { max: 35 }, "\"\"", since 5;
     /// Days after which the password of a machine account in a directory is rotated. 0 disables
     /// rotation.
@@ -503,11 +512,13 @@ settings! {
     /// Hours for which tickets issued for a machine account's previous key are still accepted after
     /// a rotation.
     MACHINE_OVERLAP_HOURS = "directory.machine_key_overlap_hours", integer(1, 720), "24", since 5;
-    /// Seconds between synchronisations of a source.
+    /// Seconds between synchronisations with each directory (Active Directory, Open Directory or
+    /// LDAP).
     SOURCE_INTERVAL = "sources.interval_seconds", integer(5, 86_400), "30";
-    /// Hours after which the sender is notified that a message is delayed.
+    /// Hours that a message waits in the queue before its sender receives a delay notification.
     DELAY_WARNING_HOURS = "queue.delay_report_hours", integer(1, 240), "4";
-    /// Hours after which an undeliverable message is bounced.
+    /// Hours for which delivery of a queued message is retried before the sender receives a bounce
+    /// (NDR).
     QUEUE_LIFETIME_HOURS = "queue.give_up_hours", integer(1, 720), "120";
     /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.
     /// New users receive this value as their own quota.
@@ -525,7 +536,7 @@ settings! {
     CLUSTER_MOVE_RATE = "cluster.move_bytes_per_second", integer(0, 10 << 30), "67108864", since 2;
     /// Maximum number of concurrent mailbox moves per store.
     CLUSTER_MOVES = "cluster.moves_at_once", integer(1, 64), "2", since 2;
-    /// Minutes for which an invitation is valid.
+    /// Minutes after which an invitation to join the cluster expires.
     CLUSTER_INVITE_MINUTES = "cluster.invite_minutes", integer(1, 10_080), "60", since 2;
     /// Whether a node that joins with an invitation code must wait for an administrator's approval.
     CLUSTER_CONFIRM_JOINS = "cluster.confirm_joins", SettingType::Bool, "false", since 6;
@@ -547,7 +558,7 @@ mod tests {
             let new = format!("{}{}{}", &page[..start], settings_markdown(), &page[end..]);
             return std::fs::write(path, new).unwrap();
         }
-        assert_eq!(page[start..end], settings_markdown(), "UPDATE_GUIDE=1 writes it anew");
+        assert_eq!(page[start..end], settings_markdown(), "run this test with UPDATE_GUIDE=1");
     }
 
     #[test]

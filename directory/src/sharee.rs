@@ -23,13 +23,13 @@ pub struct ShareeScope {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShareeError {
     /// No visible account has this name.
-    #[error("the address book has nobody called {0}")]
+    #[error("the global address list has no entry named {0}")]
     NotFound(String),
     /// Several accounts have this name.
-    #[error("there are several called {0}")]
+    #[error("several accounts are named {0}")]
     Ambiguous(String),
     /// The name belongs to a contact or a room.
-    #[error("{0} has no mailbox here that could show it")]
+    #[error("{0} has no mailbox on this server, so nothing can be shared with it")]
     NoMailbox(String),
 }
 

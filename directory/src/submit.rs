@@ -40,7 +40,8 @@ pub(crate) async fn submit(
             }
         }),
         () = wait_for_quorum_loss(group, clock) => Err(ChangeError::Unavailable(format!(
-            "this node has lost the majority of the cluster meanwhile{}; look later whether it was done",
+            "this node lost the cluster quorum during the change{}; check later whether the \
+             change was applied",
             describe_unreachable_voters(group, network)
         ))),
     }
@@ -82,10 +83,10 @@ pub(crate) fn describe_unreachable_voters(group: &Group, network: &dyn Network) 
         .collect();
     match unreachable.as_slice() {
         [] => String::new(),
-        [one] => format!(" ({one} does not answer)"),
+        [one] => format!(" ({one} is not responding)"),
         many => {
             let numbers: Vec<String> = many.iter().map(|node| node.0.to_string()).collect();
-            format!(" (nodes {} do not answer)", numbers.join(", "))
+            format!(" (nodes {} are not responding)", numbers.join(", "))
         }
     }
 }

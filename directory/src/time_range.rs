@@ -61,13 +61,14 @@ impl TimeSchedule {
     /// 12:00 - 2027-01-02 08:00`. The error identifies the invalid part.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > MAX_LEN {
-            return Err(format!("at most {MAX_LEN} bytes"));
+            return Err(format!("a schedule must not exceed {MAX_LEN} bytes"));
         }
         let mut times = Self::default();
         for part in text.split([',', ';', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
             let error = || {
                 format!(
-                    "{part:?} is no time such as Mon-Fri 08:00-18:00 or 2026-12-24 - 2027-01-01"
+                    "{part:?} is not a time range such as Mon-Fri 08:00-18:00 or 2026-12-24 - \
+                     2027-01-01"
                 )
             };
             times.add(&tokenise(part).ok_or_else(error)?).ok_or_else(error)?;

@@ -106,7 +106,7 @@ impl Directory {
         });
         settings
             .chain(groups)
-            .chain(rules.map(|space| format!("one or more: {}", space.label())))
+            .chain(rules.map(|space| format!("at least one {}", space.label())))
             .collect()
     }
 }

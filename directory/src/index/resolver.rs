@@ -77,7 +77,7 @@ impl Index {
             None => self.primary().map(|d| ParsedAddress::Local(d.id, name::fold(address.trim()))),
         };
         match found {
-            None => resolver.trace(address, "not an address".into()),
+            None => resolver.trace(address, "not a valid address".into()),
             Some(ParsedAddress::External(address)) => resolver.add_remote(address),
             Some(ParsedAddress::Local(domain, local)) => {
                 resolver.resolution.local_domain = true;
@@ -166,16 +166,20 @@ impl<'a> Resolver<'a> {
 
     fn add_remote(&mut self, address: String) {
         if self.flags.local_only {
-            return self.trace(&address, "elsewhere: mail of leavers stays in our domains".into());
+            return self.trace(
+                &address,
+                "external address, skipped: the mail of departed users is not forwarded externally"
+                    .into(),
+            );
         }
-        self.trace(&address, "an address elsewhere".into());
+        self.trace(&address, "external address".into());
         self.add(DeliveryTarget::Remote(address));
     }
 
     fn exceeds_depth(&mut self, depth: usize) -> bool {
         if depth >= MAX_DEPTH {
             self.resolution.limit =
-                Some(format!("more than {MAX_DEPTH} aliases and groups in a row"));
+                Some(format!("more than {MAX_DEPTH} nested aliases and groups"));
         }
         depth >= MAX_DEPTH
     }
@@ -205,13 +209,13 @@ impl<'a> Resolver<'a> {
             let separator = self.index.configuration.text(crate::key::SUBADDRESS_SEPARATOR);
             let base = base.to_owned();
             let found =
-                format!("nobody has exactly this name; it is {base} with more after {separator}");
+                format!("no exact match; subaddress of {base} with the separator {separator}");
             self.trace(&address, found);
             return self.visit(domain, base);
         }
         let matching = self.aliases_matching(&name);
         match matching.is_empty() {
-            true => self.trace(&address, "nobody has this name".into()),
+            true => self.trace(&address, "no account has this address".into()),
             false => self.expand_aliases(&address, name, matching),
         }
     }
@@ -247,7 +251,7 @@ impl<'a> Resolver<'a> {
                 match parse_address(target, alias.domain, self.index) {
                     Some(ParsedAddress::Local(domain, local)) => self.visit(domain, local),
                     Some(ParsedAddress::External(address)) => self.add_remote(address),
-                    None => self.trace(target, "not an address".into()),
+                    None => self.trace(target, "not a valid address".into()),
                 }
             }
         }
@@ -309,7 +313,7 @@ impl<'a> Resolver<'a> {
                     self.add(DeliveryTarget::Remote(to));
                 }
             }
-            None => self.trace(address, format!("contact {}, without an address", account.name)),
+            None => self.trace(address, format!("contact {} has no address", account.name)),
         }
     }
 
@@ -317,7 +321,10 @@ impl<'a> Resolver<'a> {
     /// even if no recipient is configured.
     fn deliver_to_administrators(&mut self, domain: DomainId, local: &str) {
         let address = self.format_address(domain, local);
-        self.trace(&address, "no alias and no user: the administrators".into());
+        self.trace(
+            &address,
+            "no alias or user has this address; mail goes to the administrators".into(),
+        );
         for id in self.index.administrators() {
             self.add(DeliveryTarget::Mailbox(id));
         }

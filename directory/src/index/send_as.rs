@@ -161,7 +161,7 @@ mod tests {
         let bad =
             SettingChange { name: key::SUBADDRESS_SEPARATOR.into(), value: Some("\"x\"".into()) };
         let refused = fixture.run(Change::Set(bad)).unwrap_err().to_string();
-        assert!(refused.starts_with("smtp.subaddress_sign wants one of these: \"+\""), "{refused}");
+        assert!(refused.starts_with("smtp.subaddress_sign must be one of \"+\""), "{refused}");
     }
 
     #[test]
@@ -171,7 +171,7 @@ mod tests {
         assert_eq!(fixture.targets("bob@example.test"), ["anna", "bob"]);
         let found = fixture.shared.index.read().resolve("anna+shop@example.test", NOW);
         let steps: Vec<_> = found.steps.iter().map(|step| step.found.as_str()).collect();
-        let first = "nobody has exactly this name; it is anna with more after +";
+        let first = "no exact match; subaddress of anna with the separator +";
         assert_eq!(steps, [first, "user anna"]);
     }
 

@@ -215,9 +215,9 @@ fn resolution_records_its_steps() {
         ("anna@example.test", "user anna"),
         ("infos@example.test", "alias info* → bob"),
         ("team@example.test", "group team (3 members)"),
-        ("nobody@example.test", "nobody has this name"),
-        ("x@remote.test", "an address elsewhere"),
-        ("x@", "not an address"),
+        ("nobody@example.test", "no account has this address"),
+        ("x@remote.test", "external address"),
+        ("x@", "not a valid address"),
         ("pat@example.test", "contact pat partner → Pat@remote.test"),
     ] {
         let found = index.resolve(address, NOW);

@@ -116,7 +116,7 @@ impl CommandContext<'_> {
         let AccountOrigin::Mapped { source, key, .. } = &account.origin else { return Ok(()) };
         match rows::mapped(self.db, *source, key)? {
             Some(other) if other != account.id => {
-                let text = "another account is mapped from this entry of the source already";
+                let text = "another account is already mapped from this directory entry";
                 Err(ChangeRefusedError::Invalid(text.into()).into())
             }
             _ => Ok(()),
@@ -131,7 +131,7 @@ impl CommandContext<'_> {
         account: &mut Account,
     ) -> CommandResult<()> {
         if std::mem::discriminant(&before.kind) != std::mem::discriminant(&account.kind) {
-            let text = "what an account is (user, group, contact, alias) cannot be changed";
+            let text = "the type of an account (user, group, contact, alias) cannot be changed";
             return Err(ChangeRefusedError::Invalid(text.into()).into());
         }
         account.created = before.created;
@@ -339,7 +339,7 @@ impl CommandContext<'_> {
         match &mut account.kind {
             AccountKind::User(user) if local => user.password = Some(verifier),
             _ => {
-                let text = "only local users have a password here";
+                let text = "a password can be set only for a local user";
                 return Err(ChangeRefusedError::Invalid(text.into()).into());
             }
         }
@@ -404,7 +404,7 @@ impl CommandContext<'_> {
             AccountKind::User(user) => user.rights = rights,
             AccountKind::Group(group) => group.rights = rights,
             AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => {
-                let text = "only users and groups have rights";
+                let text = "only users and groups can have administrator rights";
                 return Err(ChangeRefusedError::Invalid(text.into()).into());
             }
         }
@@ -432,7 +432,7 @@ fn claims_of(
             6 => ClaimSpace::UserName,
             _ => {
                 return Err(CommandError::Fatal(MachineError::Corrupt(format!(
-                    "claim space {number}"
+                    "unknown claim space {number}"
                 ))));
             }
         };

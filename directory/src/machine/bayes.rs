@@ -25,7 +25,9 @@ impl CommandContext<'_> {
         if samples.len() > TrainingSample::MAX
             || samples.iter().any(|one| one.tokens.len() > TrainingSample::MAX_TOKENS)
         {
-            return Err(ChangeRefusedError::Invalid("too much to learn at a time".into()).into());
+            return Err(
+                ChangeRefusedError::Invalid("the spam training batch is too large".into()).into()
+            );
         }
         samples.iter().try_for_each(|sample| self.train_sample(sample))
     }

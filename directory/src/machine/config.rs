@@ -52,12 +52,13 @@ impl CommandContext<'_> {
         source.directory_domain = name::domain(&source.directory_domain)
             .ok_or_else(|| ChangeRefusedError::BadName(source.directory_domain.clone()))?;
         if source.removal_threshold_percent > 100 {
-            return Err(invalid("the removal threshold is more than 100 percent").into());
+            return Err(invalid("the removal threshold must not exceed 100 percent").into());
         }
         if super::schema::encode(&source)?.len() > MAX_SOURCE_SIZE {
-            return Err(
-                invalid(format!("the source is larger than {MAX_SOURCE_SIZE} bytes")).into()
-            );
+            return Err(invalid(format!(
+                "the directory connection settings exceed {MAX_SOURCE_SIZE} bytes"
+            ))
+            .into());
         }
         let before = rows::source(self.db, source.id)?;
         let verb = if before.is_some() { "changed" } else { "made" };
@@ -101,7 +102,10 @@ impl CommandContext<'_> {
     /// Applies [`crate::Change::PutSecret`].
     pub(super) fn put_secret(&mut self, name: String, ciphertext: &[u8]) -> CommandResult<()> {
         if name.is_empty() || name.len() > 200 || ciphertext.len() > MAX_SECRET_SIZE {
-            return Err(invalid("a secret has a name of 1 to 200 bytes and at most 1 MiB").into());
+            return Err(invalid(
+                "a secret must have a name of 1 to 200 bytes and a value of at most 1 MiB",
+            )
+            .into());
         }
         let sql = "insert or replace into secret (name, ciphertext) values (?, ?)";
         self.db.execute(sql, params![name, ciphertext])?;

@@ -28,7 +28,7 @@ impl CommandContext<'_> {
         if key.len() > MAX_KEY_LEN || value.as_ref().is_some_and(|text| text.len() > MAX_VALUE_LEN)
         {
             let text =
-                format!("a {label} has a key of at most {MAX_KEY_LEN} bytes and at most 256 KiB");
+                format!("a {label} is limited to 256 KiB, and its key to {MAX_KEY_LEN} bytes");
             return Err(ChangeRefusedError::Invalid(text).into());
         }
         let present = self.has_document(space, &key)?;
@@ -89,7 +89,8 @@ impl CommandContext<'_> {
         let number: Option<i64> =
             self.db.prepare_cached(sql)?.query_row([space.key()], |row| row.get(0)).optional()?;
         if number.unwrap_or(0) >= MAX_PER_SPACE {
-            let text = format!("there are {MAX_PER_SPACE} documents of this kind already");
+            let text =
+                format!("the limit of {MAX_PER_SPACE} entries of this type has been reached");
             return Err(ChangeRefusedError::Invalid(text).into());
         }
         Ok(())

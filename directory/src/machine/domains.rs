@@ -39,7 +39,7 @@ impl CommandContext<'_> {
         aliases.dedup();
         aliases.retain(|a| *a != domain.name);
         if aliases.len() > MAX_ALIASES {
-            let text = format!("a domain has at most {MAX_ALIASES} other names");
+            let text = format!("a domain can have at most {MAX_ALIASES} domain aliases");
             return Err(ChangeRefusedError::Invalid(text).into());
         }
         domain.aliases = aliases;
@@ -114,7 +114,8 @@ impl CommandContext<'_> {
         }
         let sources: Vec<crate::SourceSpec> = rows::all(self.db, "source")?;
         if let Some(source) = sources.iter().find(|s| s.domain == id) {
-            let text = format!("the source {} is mapped into this domain", source.name);
+            let text =
+                format!("the directory connection {} maps accounts into this domain", source.name);
             return Err(ChangeRefusedError::Invalid(text).into());
         }
         self.db.execute("delete from domain_name where domain = ?", [id.0.as_bytes()])?;

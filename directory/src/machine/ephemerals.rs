@@ -50,7 +50,9 @@ impl CommandContext<'_> {
             || key.len() > MAX_KEY_LEN
             || size > MAX_VALUE_LEN
         {
-            return Err(ChangeRefusedError::Invalid("the ephemeral is too large".into()).into());
+            return Err(
+                ChangeRefusedError::Invalid("the temporary entry is too large".into()).into()
+            );
         }
         let present = self.has_ephemeral(&space, &key)?;
         if present && only_new && !self.is_expired(&space, &key)? {
@@ -127,7 +129,10 @@ impl CommandContext<'_> {
             let sql = "select count(*) from ephemeral_count";
             let spaces: i64 = self.db.query_row(sql, [], |row| row.get(0))?;
             if spaces >= MAX_SPACES {
-                return Err(ChangeRefusedError::Invalid("too many spaces".into()).into());
+                return Err(ChangeRefusedError::Invalid(
+                    "there are too many namespaces for temporary entries".into(),
+                )
+                .into());
             }
         }
         if number.unwrap_or(0) < MAX_PER_SPACE {

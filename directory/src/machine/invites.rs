@@ -29,7 +29,7 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::Exists.into());
         }
         if invite.verifier.is_empty() || invite.verifier.len() > MAX_VERIFIER_LEN {
-            return Err(invalid("the verifier of an invitation has 1 to 256 bytes").into());
+            return Err(invalid("the verifier of an invitation must be 1 to 256 bytes long").into());
         }
         if let Some(host) = &invite.host {
             let normal =
@@ -62,7 +62,10 @@ impl CommandContext<'_> {
         let surplus = all.len() + 1 - MAX_INVITES;
         for invite in all.iter().take(surplus) {
             if open(invite) {
-                return Err(invalid(format!("there are {MAX_INVITES} open invitations")).into());
+                return Err(invalid(format!(
+                    "the limit of {MAX_INVITES} open invitations has been reached"
+                ))
+                .into());
             }
             self.db.prepare_cached("delete from invite where id = ?")?.execute([invite.id])?;
         }
@@ -110,15 +113,17 @@ impl CommandContext<'_> {
         };
         nodes::validate_node(&mut node)?;
         if node.key.is_empty() || node.links.is_empty() || node.site.is_empty() {
-            return Err(invalid("a node that joins has a key, a site and an address").into());
+            return Err(invalid("a joining node must have a key, a site and an address").into());
         }
         if invite.host.as_ref().is_some_and(|host| *host != node.host) {
             return Err(ChangeRefusedError::InviteHost(invite.host.unwrap_or_default()).into());
         }
         let agreed = metadata::level(self.db)?;
         if node.level < agreed {
-            let reason =
-                format!("its program knows only level {}; install a newer one", node.level);
+            let reason = format!(
+                "the joining node supports only level {}; install a newer version on it",
+                node.level
+            );
             return Err(ChangeRefusedError::BadLevel { level: agreed, reason }.into());
         }
         self.check_identity(&node)?;

@@ -22,7 +22,7 @@ pub(super) fn build_index(db: &Connection, shared: &SharedIndex) -> Result<Index
     while let Some(row) = found.next()? {
         let name: String = row.get(0)?;
         let space = crate::DocumentSpace::from_key(&name).ok_or_else(|| {
-            MachineError::Corrupt(format!("documents of the unknown space {name}"))
+            MachineError::Corrupt(format!("found documents in the unknown space {name}"))
         })?;
         index.put_document(space, row.get(1)?, Some(row.get(2)?));
     }

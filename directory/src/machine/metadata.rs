@@ -36,9 +36,9 @@ pub(crate) fn get(db: &Connection, key: MetadataKey) -> Result<Option<u128>, Mac
     let row: Option<Vec<u8>> =
         db.prepare_cached(sql)?.query_row([key.name()], |row| row.get(0)).optional()?;
     let Some(row) = row else { return Ok(None) };
-    let bytes: [u8; 16] = row
-        .try_into()
-        .map_err(|_| MachineError::Corrupt(format!("fact {} is not a number", key.name())))?;
+    let bytes: [u8; 16] = row.try_into().map_err(|_| {
+        MachineError::Corrupt(format!("metadata value {} is not a number", key.name()))
+    })?;
     Ok(Some(u128::from_be_bytes(bytes)))
 }
 

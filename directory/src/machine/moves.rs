@@ -51,7 +51,7 @@ impl CommandContext<'_> {
         request.from = from;
         self.require_usable_store(request.to)?;
         if request.from == request.to {
-            let text = format!("the mailbox of {label} is in store {} already", request.to.0);
+            let text = format!("the mailbox of {label} is already in store {}", request.to.0);
             return Err(ChangeRefusedError::Invalid(text).into());
         }
         let sql = "select 1 from move where account = ? and open = 1";
@@ -62,7 +62,7 @@ impl CommandContext<'_> {
         let sql = "select count(*) from move where open = 1";
         let number: i64 = self.db.query_row(sql, [], |row| row.get(0))?;
         if number >= MAX_OPEN {
-            let text = format!("{MAX_OPEN} moves are waiting already");
+            let text = format!("the limit of {MAX_OPEN} pending mailbox moves has been reached");
             return Err(ChangeRefusedError::Invalid(text).into());
         }
         (request.state, request.created, request.changed) = (MoveState::Queued, self.at, self.at);

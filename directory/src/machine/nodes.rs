@@ -34,16 +34,16 @@ pub(super) fn validate_node(node: &mut NodeInfo) -> Result<(), ChangeRefusedErro
         name::domain(&node.host).ok_or_else(|| ChangeRefusedError::BadName(node.host.clone()))?;
     node.site = normalise_site(&node.site)?;
     if node.links.len() > MAX_LINKS || !node.links.iter().all(|link| is_valid_link(link)) {
-        let text = "the addresses of a node are at most 16 of the form host:port";
+        let text = "a node can have at most 16 addresses, each of the form host:port";
         return Err(invalid(text));
     }
     if !node.key.is_empty() && node.key.len() != KEY_HASH_LEN {
-        return Err(invalid("the hash of a public key has 32 bytes"));
+        return Err(invalid("the hash of a public key must be 32 bytes long"));
     }
     if !is_printable(&node.version, MAX_TEXT_LEN) {
-        return Err(invalid("the version is too long or has control characters"));
+        return Err(invalid("the version is too long or contains control characters"));
     }
-    i64::try_from(node.id).map(drop).map_err(|_| invalid("the number is too large"))
+    i64::try_from(node.id).map(drop).map_err(|_| invalid("the node number is too large"))
 }
 
 fn normalise_site(text: &str) -> Result<String, ChangeRefusedError> {
@@ -82,7 +82,7 @@ impl CommandContext<'_> {
     pub(super) fn write_node(&mut self, node: &NodeInfo) -> CommandResult<()> {
         metadata::record_id(self.db, MetadataKey::LastNode, node.id)?;
         self.effect.configuration = true;
-        let id = i64::try_from(node.id).map_err(|_| invalid("the number is too large"))?;
+        let id = i64::try_from(node.id).map_err(|_| invalid("the node number is too large"))?;
         Ok(rows::put(self.db, "node", id, node)?)
     }
 
@@ -103,7 +103,11 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::NodeRemoved(node.id).into());
         }
         if node.state == MembershipState::Removed {
-            return Err(invalid("a node is removed by its own command").into());
+            return Err(invalid(
+                "a node cannot be removed by changing its state; use the command \
+                                that removes a node",
+            )
+            .into());
         }
         self.check_identity(&node)?;
         if node.joined.0 == 0 {
@@ -147,7 +151,9 @@ impl CommandContext<'_> {
         let before = self.require_member(id)?;
         let agreed = metadata::level(self.db)?;
         if level < agreed {
-            let reason = format!("node {id} knows only level {level}, level {agreed} is agreed");
+            let reason = format!(
+                "node {id} supports only level {level}, but the cluster is at level {agreed}"
+            );
             return Err(ChangeRefusedError::BadLevel { level, reason }.into());
         }
         let mut node = NodeInfo { links, version, level, ..before.clone() };
@@ -193,7 +199,11 @@ impl CommandContext<'_> {
             MembershipState::Active => "active",
             MembershipState::Draining => "being emptied",
             MembershipState::Removed => {
-                return Err(invalid("a node is removed by its own command").into());
+                return Err(invalid(
+                    "a node cannot be removed by changing its state; use the \
+                                    command that removes a node",
+                )
+                .into());
             }
         };
         let others = self.members()?;
@@ -213,7 +223,9 @@ impl CommandContext<'_> {
             return Ok(());
         }
         if level < agreed {
-            let reason = format!("level {agreed} is agreed already, and levels only rise");
+            let reason = format!(
+                "the cluster is already at level {agreed}, and the level cannot be lowered"
+            );
             return Err(ChangeRefusedError::BadLevel { level, reason }.into());
         }
         let mut members = self.members()?;
@@ -226,7 +238,9 @@ impl CommandContext<'_> {
         let behind: Vec<String> = members
             .iter()
             .filter(|node| node.level < level)
-            .map(|node| format!("node {} ({}) knows level {}", node.id, node.host, node.level))
+            .map(|node| {
+                format!("node {} ({}) supports only level {}", node.id, node.host, node.level)
+            })
             .collect();
         if !behind.is_empty() {
             return Err(ChangeRefusedError::BadLevel { level, reason: behind.join(", ") }.into());

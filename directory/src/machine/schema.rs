@@ -114,7 +114,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
 /// Encodes an object with its version byte.
 pub(crate) fn encode<T: Row>(value: &T) -> Result<Vec<u8>, MachineError> {
     postcard::to_extend(value, vec![T::VERSION])
-        .map_err(|e| MachineError::Corrupt(format!("object cannot be written: {e}")))
+        .map_err(|e| MachineError::Corrupt(format!("cannot encode an object: {e}")))
 }
 
 /// Decodes an object from a row of `table`.

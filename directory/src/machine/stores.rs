@@ -23,7 +23,7 @@ impl CommandContext<'_> {
     pub(super) fn require_usable_store(&self, id: StoreId) -> CommandResult<StoreInfo> {
         let store = self.require_store(id)?;
         if !store.accepts_mailboxes() {
-            let text = format!("store {} is out of use and takes no mailboxes", id.0);
+            let text = format!("store {} is retired and accepts no mailboxes", id.0);
             return Err(ChangeRefusedError::StoreInUse(text).into());
         }
         Ok(store)
@@ -38,17 +38,17 @@ impl CommandContext<'_> {
 
     /// Applies [`crate::Change::PutStore`].
     pub(super) fn put_store(&mut self, mut store: StoreInfo) -> CommandResult<()> {
-        i64::try_from(store.id.0).map_err(|_| invalid("the number is too large"))?;
+        i64::try_from(store.id.0).map_err(|_| invalid("the store number is too large"))?;
         if store.id.0 == 0 {
-            return Err(invalid("stores are counted from 1").into());
+            return Err(invalid("store numbers start at 1").into());
         }
         store.replicas.sort_unstable();
         store.replicas.dedup();
         if !store.replicas.contains(&store.home) {
-            return Err(invalid("the home of a store is one of its replicas").into());
+            return Err(invalid("the home node of a store must hold one of its replicas").into());
         }
         if !(1..=StoreInfo::MAX_REPLICAS).contains(&store.wanted) {
-            let text = format!("a store has 1 to {} replicas", StoreInfo::MAX_REPLICAS);
+            let text = format!("a store must have 1 to {} replicas", StoreInfo::MAX_REPLICAS);
             return Err(invalid(text).into());
         }
         let before = rows::store(self.db, store.id)?;
@@ -91,7 +91,7 @@ impl CommandContext<'_> {
         }
         let others = rows::all::<StoreInfo>(self.db, "store")?;
         if !others.iter().any(|other| other.id != id && !other.retired) {
-            let text = format!("store {} is the only one that takes mailboxes", id.0);
+            let text = format!("store {} is the only store that accepts mailboxes", id.0);
             return Err(ChangeRefusedError::StoreInUse(text).into());
         }
         store.retired = true;

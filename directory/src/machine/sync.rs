@@ -69,11 +69,11 @@ impl CommandContext<'_> {
         let mut remapped: BTreeMap<AccountId, AccountId> = BTreeMap::new();
         for account in &mut *upserts {
             let AccountOrigin::Mapped { source: account_source, key, .. } = &account.origin else {
-                let text = "an account of a batch is not mapped";
+                let text = "the synchronisation batch contains a local account";
                 return Err(ChangeRefusedError::Invalid(text.into()).into());
             };
             if *account_source != source {
-                let text = "an account of a batch is mapped from another source";
+                let text = "the synchronisation batch contains an account from another directory";
                 return Err(ChangeRefusedError::Invalid(text.into()).into());
             }
             match rows::mapped(self.db, source, key)? {
@@ -84,7 +84,8 @@ impl CommandContext<'_> {
                 Some(_) => {}
                 None if self.has_new_key(source, account.id)? => {}
                 None if rows::account(self.db, account.id)?.is_some() => {
-                    let text = "an account of a batch has the id of another account";
+                    let text =
+                        "an account in the synchronisation batch has the ID of another account";
                     return Err(ChangeRefusedError::Invalid(text.into()).into());
                 }
                 None => {}

@@ -153,16 +153,16 @@ fn domains_are_unique_and_exactly_one_is_primary() {
     for (change, want) in [
         (
             Change::PutDomain(domain(third, "example.ORG", &[])),
-            "the domain example.org exists already",
+            "the domain example.org already exists",
         ),
         (
             Change::PutDomain(domain(third, "x.test", &["other.test"])),
-            "the domain other.test exists already",
+            "the domain other.test already exists",
         ),
         (Change::PutDomain(domain(third, "no domain", &[])), "\"no domain\" is not a valid name"),
         (
             Change::RemoveDomain(DOMAIN),
-            "the primary domain cannot be removed; make another one primary first",
+            "the primary domain cannot be deleted; make another domain primary first",
         ),
         (Change::RemoveDomain(third), "there is no such domain"),
     ] {

@@ -98,12 +98,12 @@ pub(crate) fn validate_fields(
             return Err(invalid(format!("the {field} is longer than {MAX_TEXT_LEN} bytes")));
         }
         if text.contains(is_forbidden_control) {
-            return Err(invalid(format!("the {field} has control characters")));
+            return Err(invalid(format!("the {field} contains control characters")));
         }
     }
     validate_state(&account.state)?;
     if account.addresses.len() > MAX_ADDRESSES {
-        return Err(invalid(format!("more than {MAX_ADDRESSES} addresses")));
+        return Err(invalid(format!("an account cannot have more than {MAX_ADDRESSES} addresses")));
     }
     let contact = matches!(account.kind, AccountKind::Contact(_));
     account.addresses = normalise_addresses(&account.addresses, account.domain, contact, domains)?;
@@ -111,7 +111,9 @@ pub(crate) fn validate_fields(
     match &mut account.kind {
         AccountKind::User(user) => {
             if user.login_names.len() > MAX_LOGINS || user.principals.len() > MAX_LOGINS {
-                return Err(invalid(format!("more than {MAX_LOGINS} names to sign on with")));
+                return Err(invalid(format!(
+                    "a user cannot have more than {MAX_LOGINS} sign-in names"
+                )));
             }
             user.login_names = normalise_all(&user.login_names, normalise_login_name)?;
             user.principals = normalise_all(&user.principals, name::principal)?;
@@ -122,7 +124,9 @@ pub(crate) fn validate_fields(
             group.members.sort_unstable();
             group.members.dedup();
             let fits = group.members.len() <= MAX_MEMBERS;
-            fits.then_some(()).ok_or_else(|| invalid(format!("more than {MAX_MEMBERS} members")))
+            fits.then_some(()).ok_or_else(|| {
+                invalid(format!("a group cannot have more than {MAX_MEMBERS} members"))
+            })
         }
         AccountKind::Alias(alias) => {
             alias.targets = normalise_targets(&alias.targets, domain, domains)?;
@@ -132,7 +136,9 @@ pub(crate) fn validate_fields(
             resource.managers.sort_unstable();
             resource.managers.dedup();
             let fits = resource.managers.len() <= MAX_MANAGERS;
-            fits.then_some(()).ok_or_else(|| invalid(format!("more than {MAX_MANAGERS} managers")))
+            fits.then_some(()).ok_or_else(|| {
+                invalid(format!("a resource cannot have more than {MAX_MANAGERS} managers"))
+            })
         }
     }
 }
@@ -147,7 +153,7 @@ pub(crate) fn normalise_login_name(text: &str) -> Option<String> {
 pub(crate) fn validate_state(state: &AccountState) -> Result<(), ChangeRefusedError> {
     match state {
         AccountState::Disabled(cause) if cause.len() > MAX_TEXT_LEN => {
-            Err(invalid(format!("the cause is longer than {MAX_TEXT_LEN} bytes")))
+            Err(invalid(format!("the reason for disabling is longer than {MAX_TEXT_LEN} bytes")))
         }
         AccountState::Disabled(_) | AccountState::Enabled => Ok(()),
     }
@@ -201,7 +207,7 @@ fn normalise_targets(
         return Err(invalid("an alias needs a target"));
     }
     if targets.len() > MAX_TARGETS {
-        return Err(invalid(format!("more than {MAX_TARGETS} targets")));
+        return Err(invalid(format!("an alias cannot have more than {MAX_TARGETS} targets")));
     }
     normalise_all(targets, |text| {
         normalise_address(text, domain, domains).filter(|t| !name::is_wildcard(t))

@@ -161,7 +161,7 @@ async fn any_node_accepts_changes_and_is_read_only_without_quorum() {
         other => panic!("{other:?}"),
     };
     assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
-    assert!(text.contains("read-only") && text.contains("nodes 1, 2 do not answer"), "{text}");
+    assert!(text.contains("read-only") && text.contains("nodes 1, 2 are not responding"), "{text}");
     let reason = alone.read_only_reason().unwrap();
     assert!(text.contains(&reason) && reason.starts_with("this node"), "{reason}");
     assert!(alone.domain_by_name("two.test").is_some(), "reading goes on");

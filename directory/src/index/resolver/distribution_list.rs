@@ -33,7 +33,7 @@ impl<'a> Resolver<'a> {
             return self.trace(address, format!("resource {}, already visited", account.name));
         }
         let count = resource.managers.len();
-        self.trace(address, format!("resource {}, looked after by {count}", account.name));
+        self.trace(address, format!("resource {} ({count} managers)", account.name));
         let before = self.deliveries;
         self.expand_members(resource.managers.iter().copied(), depth + 1);
         self.groups.insert((self.flags, account.id), self.deliveries > before);

@@ -96,7 +96,10 @@ impl Resolver<'_> {
         else {
             // If the policy is unreadable, the mail goes to the mailbox. Unlike a forward or a
             // rejection, that can be corrected afterwards.
-            self.trace(account.name, "the leaver policy is unreadable; the mail is kept".into());
+            self.trace(
+                account.name,
+                "the leaver policy is unreadable; mail is delivered to the mailbox".into(),
+            );
             return self.add(DeliveryTarget::Mailbox(account.id));
         };
         let mail = match (own, source_forward) {
@@ -110,7 +113,7 @@ impl Resolver<'_> {
         match mail {
             LeaverMail::Keep => self.add(DeliveryTarget::Mailbox(account.id)),
             LeaverMail::Reject => {
-                self.trace(account.name, "has left, mail is refused".into());
+                self.trace(account.name, "has left; mail is rejected".into());
                 self.resolution.left = true;
                 true
             }
@@ -145,7 +148,7 @@ impl Resolver<'_> {
         let name = match (to, &other) {
             (ForwardTo::Address(address), _) => address,
             (_, Some(other)) => other.name,
-            (_, None) => "nobody",
+            (_, None) => "unknown account",
         };
         self.trace(account.name, format!("{reason} → {name}"));
         let before = self.deliveries;
@@ -169,7 +172,10 @@ impl Resolver<'_> {
         self.followed_forwards.insert((self.flags, account.id));
         let undelivered = self.deliveries == before;
         if undelivered {
-            self.trace(account.name, "the forward leads to nobody, the mailbox keeps it".into());
+            self.trace(
+                account.name,
+                "the forwarding address has no recipient; mail is delivered to the mailbox".into(),
+            );
         }
         !(*copy || undelivered) || self.add(DeliveryTarget::Mailbox(account.id))
     }

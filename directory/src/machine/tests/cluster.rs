@@ -284,9 +284,9 @@ fn level_only_rises_and_requires_support_of_all_members() {
         level,
     };
     for (change, refused) in [
-        (Change::SetLevel(1), "agreed already"),
-        (Change::SetLevel(3), "node 1 (one.example.test) knows level 2, node 2"),
-        (report(2, 1), "node 2 knows only level 1"),
+        (Change::SetLevel(1), "is already at level"),
+        (Change::SetLevel(3), "node 1 (one.example.test) supports only level 2, node 2"),
+        (report(2, 1), "node 2 supports only level 1"),
     ] {
         let refusal = fixture.run(change.clone()).unwrap_err().to_string();
         assert!(refusal.contains(refused), "{change:?}: {refusal}");
@@ -368,7 +368,7 @@ fn store_changes_are_validated() {
         assert_eq!(fixture.run(Change::PutStore(info.clone())).is_ok(), valid, "{info:?}");
     }
     let retire = fixture.run(Change::RetireStore(StoreId(1))).unwrap_err().to_string();
-    assert!(retire.contains("only one"), "{retire}");
+    assert!(retire.contains("only store"), "{retire}");
     fixture.put(user(10, "anna", &[]));
     fixture.ok(Change::PutStore(store(2, 2, &[2])));
     fixture.ok(Change::RetireStore(StoreId(1)));
@@ -382,7 +382,7 @@ fn store_changes_are_validated() {
         (Change::RemoveStore(StoreId(2)), "retire it first"),
         (Change::RemoveStore(StoreId(1)), "still has 1 mailboxes"),
         (Change::RemoveStore(StoreId(9)), "no such store 9"),
-        (Change::SetStore { account: id(11), store: StoreId(1) }, "out of use"),
+        (Change::SetStore { account: id(11), store: StoreId(1) }, "is retired"),
     ] {
         let refusal = fixture.run(change).unwrap_err().to_string();
         assert!(refusal.contains(reason), "{refusal}");

@@ -745,7 +745,7 @@ async fn aliases_allow_subaddresses_and_resolution_lists_steps() {
         steps,
         [
             "alias anna+shop → anna+orders@example.test",
-            "nobody has exactly this name; it is anna with more after +",
+            "no exact match; subaddress of anna with the separator +",
             "user anna",
         ]
     );

@@ -62,7 +62,7 @@ async fn calendar_is_created_renamed_shared_and_removed() {
 
     let shares = format!("{path}/shares").replace("/calendars/", "/folders/");
     for (who, reason) in
-        [("anna@example.test", "own"), ("anna", "own"), ("nobody@example.test", "nobody called")]
+        [("anna@example.test", "own"), ("anna", "own"), ("nobody@example.test", "no entry named")]
     {
         let body = json!({"who": who, "access": "read"});
         let refused = send(&mut anna, "POST", &shares, body, 422).await;

@@ -29,7 +29,7 @@ async fn network_groups_can_be_used_in_access_rules() {
     send(&mut admin, "PUT", "networks/Office", office, 200).await;
     send(&mut admin, "POST", "access-rules", rule(&["@office", "198.51.100.1"]), 201).await;
     let used = send(&mut admin, "DELETE", "networks/office", Value::Null, 422).await;
-    assert!(used.to_string().contains("one or more: access rule"), "{used}");
+    assert!(used.to_string().contains("at least one access rule"), "{used}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -99,7 +99,7 @@ async fn commands_require_rights_and_unshared_folders_are_hidden() {
             ("CREATE Shared/ada/Team/x", " OK"),
             ("RENAME Shared/ada/Team/x Mine", "[CANNOT]"),
             ("SETACL Shared/ada/Team ada lr", "the owner keeps all rights"),
-            ("SETACL Shared/ada/Team nobody lr", "has nobody called nobody"),
+            ("SETACL Shared/ada/Team nobody lr", "has no entry named nobody"),
             ("SETACL Shared/ada/Team -anyone lr", "no negative rights"),
             ("SETACL Shared/ada/Team anyone w", "rights come in levels"),
             ("SETACL Shared/ada/Team anyone z", " BAD"),
