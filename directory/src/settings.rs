@@ -163,7 +163,10 @@ pub fn parse_domain_addresses(list: &str) -> Result<Vec<(IpAddr, String)>, Strin
 /// The definition of one setting.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct SettingSpec {
+    /// The stored key. Replicated commands carry only this name, so it must never change.
     pub name: &'static str,
+    /// The standard name, if it differs from the stored key. Administrators may use either.
+    pub alias: Option<&'static str>,
     pub kind: SettingType,
     /// The default value, as JSON.
     pub default: &'static str,
@@ -176,11 +179,12 @@ pub struct SettingSpec {
 }
 
 macro_rules! settings {
-    ($($(#[doc = $doc:literal])* $ident:ident = $name:literal, $kind:expr, $default:literal $(, since $level:literal)?;)*) => {
+    ($($(#[doc = $doc:literal])* $ident:ident = $name:literal $(alias $alias:literal)?, $kind:expr, $default:literal $(, since $level:literal)?;)*) => {
         /// All settings. A new setting, or one that accepts new values, must declare `since` with a
         /// new [`posthouse_cluster::LEVEL`] if a release without it has been published.
         pub const SETTINGS: &[SettingSpec] = &[$(SettingSpec {
-            name: $name, kind: $kind, default: $default, description: concat!($($doc),*), level: since(&[$($level)?]),
+            name: $name, alias: optional(&[$($alias)?]), kind: $kind, default: $default,
+            description: concat!($($doc),*), level: since(&[$($level)?]),
         }),*];
         /// The names of the settings, for code that reads them:
         /// `settings.integer(key::MESSAGE_SIZE_LIMIT)`.
@@ -197,9 +201,23 @@ const fn since(level: &[u32]) -> u32 {
     }
 }
 
-/// Finds the definition of a setting by name.
+const fn optional(alias: &[&'static str]) -> Option<&'static str> {
+    match alias {
+        [alias, ..] => Some(*alias),
+        [] => None,
+    }
+}
+
+/// Finds the definition of a setting by its stored key. The state machine uses this function, so it
+/// must not accept aliases: a replica of an older release would reject the same command.
 pub fn spec(name: &str) -> Option<&'static SettingSpec> {
     SETTINGS.iter().find(|spec| spec.name == name)
+}
+
+/// Finds the definition of a setting by a name that an administrator entered, which is either the
+/// stored key or the alias. A [`SettingChange`] must carry the [`SettingSpec::name`] of the result.
+pub fn resolve_setting(name: &str) -> Option<&'static SettingSpec> {
+    SETTINGS.iter().find(|spec| spec.name == name || spec.alias == Some(name))
 }
 
 /// Returns the minimum cluster level at which the setting may have this value.
@@ -216,7 +234,7 @@ pub(crate) fn required_level(change: &SettingChange) -> u32 {
 /// Renders all settings as a Markdown table for the guide.
 pub fn settings_markdown() -> String {
     let mut out =
-        String::from("| setting | what it is | values | default |\n| --- | --- | --- | --- |\n");
+        String::from("| Setting | Description | Values | Default |\n| --- | --- | --- | --- |\n");
     for spec in SETTINGS {
         let values = match spec.kind {
             SettingType::Bool => "true or false".to_owned(),
@@ -227,8 +245,12 @@ pub fn settings_markdown() -> String {
             SettingType::DomainAddresses { max } => format!("`address=domain`, {max} bytes"),
             SettingType::Networks { max } => format!("networks, {max} bytes"),
         };
-        let (name, what, default) = (spec.name, spec.description.trim(), spec.default);
-        out += &format!("| `{name}` | {what} | {values} | {default} |\n");
+        let name = match spec.alias {
+            Some(alias) => format!("`{alias}` (stored as `{}`)", spec.name),
+            None => format!("`{}`", spec.name),
+        };
+        let (what, default) = (spec.description.trim(), spec.default);
+        out += &format!("| {name} | {what} | {values} | {default} |\n");
     }
     out
 }
@@ -244,10 +266,15 @@ fn format_choices(of: &[&str], quote: &str) -> String {
 }
 
 impl SettingSpec {
+    /// Returns the name to show to administrators: the alias, or the stored key if there is none.
+    pub fn standard_name(&self) -> &'static str {
+        self.alias.unwrap_or(self.name)
+    }
+
     /// Validates a value against the type and bounds, and returns its normal form. The error
     /// describes the expected value.
     pub fn validate(&self, value: &str) -> Result<String, String> {
-        let error = |expected: String| format!("{} must be {expected}", self.name);
+        let error = |expected: String| format!("{} must be {expected}", self.standard_name());
         match self.kind {
             SettingType::Bool => serde_json::from_str::<bool>(value)
                 .map(|value| value.to_string())
@@ -314,34 +341,34 @@ settings! {
     /// Action for mail that fails DMARC when the sender's domain requests rejection or quarantine:
     /// `domain` follows the domain's policy, `junk` at most delivers the message to the Junk
     /// folder, and `nothing` only counts the failure.
-    FILTER_DMARC_POLICY = "filter.policy", SettingType::Choice { of: &["domain", "junk", "empty"] }, "\"domain\"", since 9;
+    FILTER_DMARC_POLICY = "filter.policy" alias "filter.dmarc", SettingType::Choice { of: &["domain", "junk", "empty"] }, "\"domain\"", since 9;
     /// Spam score at or above which external mail is delivered to the Junk folder. 0 disables this
     /// action.
-    FILTER_JUNK_SCORE = "filter.junk_points", integer(0, 100), "6", since 9;
+    FILTER_JUNK_SCORE = "filter.junk_points" alias "filter.junk_score", integer(0, 100), "6", since 9;
     /// Spam score at or above which external mail is rejected. 0 disables this action.
-    FILTER_REJECT_SCORE = "filter.refuse_points", integer(0, 100), "0", since 9;
+    FILTER_REJECT_SCORE = "filter.refuse_points" alias "filter.reject_score", integer(0, 100), "0", since 9;
     /// Comma-separated DNS block lists (DNSBL, RBL) of IP addresses, such as `zen.spamhaus.org`. By
     /// adding a list, you accept its terms of use. If the list requires an access key, the key is
     /// part of the name. If empty, no list is queried.
-    FILTER_DNSBLS = "filter.address_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
+    FILTER_DNSBLS = "filter.address_lists" alias "filter.dnsbl", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
     /// DNS block lists of the domains that links in spam point to (URIBL), in the same format as
     /// `filter.dnsbl`.
-    FILTER_URIBLS = "filter.link_lists", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
+    FILTER_URIBLS = "filter.link_lists" alias "filter.uribl", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
     /// Comma-separated unused addresses that serve as spam traps (honeypots). Senders to them are
     /// treated as spammers, and other mail is compared with those messages.
-    FILTER_SPAM_TRAPS = "filter.traps", SettingType::Text { max: 4096 }, "\"\"", since 9;
+    FILTER_SPAM_TRAPS = "filter.traps" alias "filter.spam_traps", SettingType::Text { max: 4096 }, "\"\"", since 9;
     /// External spam filter that also scores external mail: `rspamd://host:11333` for Rspamd or
     /// `spamd://host:783` for SpamAssassin. If empty, none is used.
-    FILTER_EXTERNAL_SCORER = "filter.rater", SettingType::Text { max: 512 }, "\"\"", since 9;
+    FILTER_EXTERNAL_SCORER = "filter.rater" alias "filter.external", SettingType::Text { max: 512 }, "\"\"", since 9;
     /// Comma-separated antivirus scanners: `clamd://host:3310` (ClamAV), `icap://host:1344/service`
     /// or `milter://host:7357`. The first scanner that responds decides. If empty, mail is not
     /// scanned for viruses.
     FILTER_SCANNERS = "filter.scanners", SettingType::Text { max: 2048 }, "\"\"", since 9;
     /// Minutes that mail waits for an unresponsive antivirus scanner. After this timeout, the mail
     /// is delivered and marked as not scanned. With 0, mail waits until a scanner responds.
-    FILTER_SCANNER_TIMEOUT = "filter.scanner_patience_minutes", integer(0, 10_080), "30", since 9;
+    FILTER_SCANNER_TIMEOUT = "filter.scanner_patience_minutes" alias "filter.scanner_timeout_minutes", integer(0, 10_080), "30", since 9;
     /// Action for mail with an executable or script attached, including inside archives.
-    ATTACHMENTS_EXECUTABLES = "attachments.programs", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"refuse\"", since 9;
+    ATTACHMENTS_EXECUTABLES = "attachments.programs" alias "attachments.executables", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"refuse\"", since 9;
     /// Action for mail with Office files that contain macros.
     ATTACHMENTS_MACROS = "attachments.macros", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Action for mail with password-protected archives or documents.
@@ -350,7 +377,7 @@ settings! {
     /// unknown archive format or exceed a limit.
     ATTACHMENTS_UNCHECKED = "attachments.unchecked", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Action for mail with HTML attachments, which are often used for phishing.
-    ATTACHMENTS_HTML = "attachments.pages", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
+    ATTACHMENTS_HTML = "attachments.pages" alias "attachments.html", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Whether mail from your own users is also rejected if it has an executable or script
     /// attached.
     ATTACHMENTS_CHECK_SENT = "attachments.check_sent", SettingType::Bool, "true", since 9;
@@ -360,13 +387,13 @@ settings! {
     ATTACHMENTS_EXEMPT = "attachments.exempt", SettingType::Text { max: 4096 }, "\"\"", since 9;
     /// Comma-separated networks of devices and applications that may relay mail to external
     /// recipients without authentication, such as scanners and telephone systems.
-    SMTP_SENDING_NETWORKS = "smtp.sending_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
+    SMTP_SENDING_NETWORKS = "smtp.sending_networks" alias "smtp.relay_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
     /// Maximum number of external recipients per user per hour. 0 means unlimited. This outbound
     /// rate limit reduces the damage from a compromised account.
-    EXTERNAL_RECIPIENTS_HOURLY = "smtp.outside_recipients_hourly", integer(0, 1_000_000), "500", since 9;
+    EXTERNAL_RECIPIENTS_HOURLY = "smtp.outside_recipients_hourly" alias "smtp.external_recipients_hourly", integer(0, 1_000_000), "500", since 9;
     /// Maximum number of external recipients per user per day (outbound rate limit). 0 means
     /// unlimited.
-    EXTERNAL_RECIPIENTS_DAILY = "smtp.outside_recipients_daily", integer(0, 10_000_000), "2000", since 9;
+    EXTERNAL_RECIPIENTS_DAILY = "smtp.outside_recipients_daily" alias "smtp.external_recipients_daily", integer(0, 10_000_000), "2000", since 9;
     /// The MTA-STS policy mode for your servers: `testing` asks senders to report TLS failures,
     /// `enforce` makes them defer mail rather than send it unencrypted, and `none` announces no
     /// policy.
@@ -419,7 +446,7 @@ settings! {
     /// CA certificates, in PEM format, that are trusted to issue client certificates that identify
     /// a user by UPN or address. If empty, only certificates that are registered for a user are
     /// accepted.
-    CLIENT_CAS = "auth.certificates.authorities", SettingType::Text { max: 65536 }, "\"\"", since 5;
+    CLIENT_CAS = "auth.certificates.authorities" alias "auth.certificates.trusted_cas", SettingType::Text { max: 65536 }, "\"\"", since 5;
     /// Comma-separated IP addresses of the nodes, each with its domain, such as
     /// `192.0.2.7=branch.example`. Users of that domain who connect to the address can sign in
     /// without the domain name.
@@ -457,7 +484,7 @@ settings! {
     ACME_CONTACT = "tls.acme.contact", SettingType::Text { max: 254 }, "\"\"", since 7;
     /// CA certificates, in PEM format, that are trusted for the ACME directory URL. If empty, the
     /// system's trust store is used.
-    ACME_CAS = "tls.acme.authorities", SettingType::Text { max: 65536 }, "\"\"", since 7;
+    ACME_CAS = "tls.acme.authorities" alias "tls.acme.trusted_cas", SettingType::Text { max: 65536 }, "\"\"", since 7;
     /// Act as a KDC proxy, through which computers on external networks obtain Kerberos tickets
     /// over HTTPS (MS-KKDCP, path /KdcProxy).
     KDC_PROXY = "http.kdc_proxy", SettingType::Bool, "false", since 5;
@@ -486,7 +513,7 @@ settings! {
     WEB_SAME_NETWORK = "http.same_network", SettingType::Bool, "false", since 11;
     /// Let the nodes fetch remote images in messages for users who choose to view them. Otherwise
     /// remote images are never shown.
-    WEB_REMOTE_IMAGES = "http.remote_pictures", SettingType::Bool, "true", since 11;
+    WEB_REMOTE_IMAGES = "http.remote_pictures" alias "http.remote_images", SettingType::Bool, "true", since 11;
     /// Maximum number of entries that one LDAP search of the global address list returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
     /// Time limit of one LDAP search of the global address list, in seconds.
@@ -516,10 +543,10 @@ settings! {
     /// LDAP).
     SOURCE_INTERVAL = "sources.interval_seconds", integer(5, 86_400), "30";
     /// Hours that a message waits in the queue before its sender receives a delay notification.
-    DELAY_WARNING_HOURS = "queue.delay_report_hours", integer(1, 240), "4";
+    DELAY_WARNING_HOURS = "queue.delay_report_hours" alias "queue.delay_warning_hours", integer(1, 240), "4";
     /// Hours for which delivery of a queued message is retried before the sender receives a bounce
     /// (NDR).
-    QUEUE_LIFETIME_HOURS = "queue.give_up_hours", integer(1, 720), "120";
+    QUEUE_LIFETIME_HOURS = "queue.give_up_hours" alias "queue.lifetime_hours", integer(1, 720), "120";
     /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.
     /// New users receive this value as their own quota.
     QUOTA_BYTES = "mailbox.quota_bytes", integer(0, 1 << 50), "0";
@@ -535,7 +562,7 @@ settings! {
     /// unlimited.
     CLUSTER_MOVE_RATE = "cluster.move_bytes_per_second", integer(0, 10 << 30), "67108864", since 2;
     /// Maximum number of concurrent mailbox moves per store.
-    CLUSTER_MOVES = "cluster.moves_at_once", integer(1, 64), "2", since 2;
+    CLUSTER_MOVES = "cluster.moves_at_once" alias "cluster.concurrent_moves", integer(1, 64), "2", since 2;
     /// Minutes after which an invitation to join the cluster expires.
     CLUSTER_INVITE_MINUTES = "cluster.invite_minutes", integer(1, 10_080), "60", since 2;
     /// Whether a node that joins with an invitation code must wait for an administrator's approval.
@@ -552,13 +579,28 @@ mod tests {
     fn settings_table_in_guide_is_up_to_date() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/settings.md");
         let page = std::fs::read_to_string(path).unwrap();
-        let start = page.find("| setting |").unwrap();
+        let start = page.find("| Setting |").unwrap();
         let end = page[start..].find("\n\n").map_or(page.len(), |end| start + end + 1);
         if std::env::var_os("UPDATE_GUIDE").is_some() {
             let new = format!("{}{}{}", &page[..start], settings_markdown(), &page[end..]);
             return std::fs::write(path, new).unwrap();
         }
         assert_eq!(page[start..end], settings_markdown(), "run this test with UPDATE_GUIDE=1");
+    }
+
+    #[test]
+    fn aliases_resolve_to_stored_keys() {
+        let stored_key = |name: &str| resolve_setting(name).map(|spec| spec.name);
+        assert_eq!(stored_key("filter.dnsbl"), Some("filter.address_lists"));
+        assert_eq!(stored_key("filter.no_such_setting"), None);
+        // This loop also fails if two settings share a name or an alias.
+        for setting in SETTINGS {
+            assert_eq!(stored_key(setting.name), Some(setting.name));
+            if let Some(alias) = setting.alias {
+                assert_eq!(stored_key(alias), Some(setting.name));
+                assert!(spec(alias).is_none(), "the state machine must not accept {alias}");
+            }
+        }
     }
 
     #[test]

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{SettingInput, SettingView};
-use posthouse_directory::{Change, SETTINGS, SettingChange, SettingSpec, SettingType, key};
+use posthouse_directory::{
+    Change, SETTINGS, SettingChange, SettingSpec, SettingType, key, resolve_setting,
+};
 use serde_json::Value;
 
 use super::tls;
@@ -29,6 +31,7 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     let default = json(spec.default);
     SettingView {
         name: spec.name.to_owned(),
+        alias: spec.alias.map(str::to_owned),
         description: spec.description.trim().to_owned(),
         kind: kind.to_owned(),
         choices: choices.iter().map(|&choice| choice.to_owned()).collect(),
@@ -53,15 +56,12 @@ async fn set_setting(
     PathParams(name): PathParams<String>,
     Input(input): Input<SettingInput>,
 ) -> Result<Json<SettingView>, Problem> {
-    let spec = SETTINGS
-        .iter()
-        .find(|spec| spec.name == name)
-        .ok_or_else(|| Problem::not_found("setting"))?;
+    let spec = resolve_setting(&name).ok_or_else(|| Problem::not_found("setting"))?;
     let value = (!input.value.is_null()).then(|| input.value.to_string());
     if let Some(value) = &value {
         spec.validate(value).map_err(|problem| Problem::invalid("value", problem))?;
     }
-    let change = Change::Set(SettingChange { name, value });
+    let change = Change::Set(SettingChange { name: spec.name.to_owned(), value });
     context.directory.change(caller.actor.clone(), change).await?;
     if spec.name == key::ACME && context.directory.flag(key::ACME) {
         tls::record_acme_consent(&context, &caller).await?;

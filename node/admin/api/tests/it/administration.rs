@@ -308,6 +308,25 @@ async fn settings_are_validated_stored_and_reset() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn setting_alias_changes_the_stored_key() {
+    let (node, mut admin) = started().await;
+    let (alias, stored) = ("queue.lifetime_hours", "queue.give_up_hours");
+    for (name, value) in [(alias, 48), (stored, 72)] {
+        let path = format!("/api/v1/settings/{name}");
+        let view = expect(admin.send("PUT", &path, Some(json!({"value": value}))).await, 200);
+        assert_eq!(view["name"], stored);
+        assert_eq!(view["alias"], alias);
+        assert_eq!(node.context.directory.integer(stored), value);
+    }
+    let path = format!("/api/v1/settings/{alias}");
+    let reset = expect(admin.send("PUT", &path, Some(json!({"value": null}))).await, 200);
+    assert_eq!(reset["value"], reset["default"]);
+    let listed = expect(admin.get("/api/v1/settings").await, 200);
+    let plain = listed.as_array().unwrap().iter().find(|view| view["name"] == "smtp.max_hops");
+    assert!(plain.unwrap().get("alias").is_none(), "{listed}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn domains_are_created_renamed_and_removed_when_empty() {
     let (_node, mut admin) = started().await;
     let branch = json!({"name": "Branch.test", "aliases": ["zweig.test"]});
