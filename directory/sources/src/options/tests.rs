@@ -166,23 +166,22 @@ fn keys_are_formatted_as_in_directory_tools() {
     assert_eq!(format_key(SourceKind::Ldap, &parse_key(SourceKind::Ldap, unique)), unique);
 }
 
-/// If `UPDATE_GUIDE` is set, this test rewrites the tables in the guide.
+/// If `UPDATE_GUIDE` is set, this test rewrites the tables in the reference.
 #[test]
-fn guide_tables_match_the_code() {
-    let guide = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guide");
-    for (page, kind) in
-        [("open-directory.md", SourceKind::OpenDirectory), ("ldap-source.md", SourceKind::Ldap)]
+fn reference_tables_match_the_code() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/directory-attributes.md");
+    for (marker, kind) in
+        [("open-directory", SourceKind::OpenDirectory), ("ldap", SourceKind::Ldap)]
     {
-        let path = guide.join(page);
-        let text = std::fs::read_to_string(&path).unwrap();
-        let (before, rest) = text.split_once("<!-- mapping -->\n").unwrap();
-        let (present, after) = rest.split_once("<!-- /mapping -->").unwrap();
+        let (start, end) = (format!("<!-- {marker} -->\n"), format!("<!-- /{marker} -->"));
+        let text = std::fs::read_to_string(path).unwrap();
+        let (before, rest) = text.split_once(start.as_str()).unwrap();
+        let (present, after) = rest.split_once(end.as_str()).unwrap();
         let wanted = format!("\n{}\n", mapping_markdown(kind));
         if std::env::var_os("UPDATE_GUIDE").is_some() {
-            let text = format!("{before}<!-- mapping -->\n{wanted}<!-- /mapping -->{after}");
-            std::fs::write(&path, text).unwrap();
+            std::fs::write(path, format!("{before}{start}{wanted}{end}{after}")).unwrap();
         } else {
-            assert!(present == wanted, "{page}: run this test with UPDATE_GUIDE=1");
+            assert!(present == wanted, "{marker}: run this test with UPDATE_GUIDE=1");
         }
     }
 }
