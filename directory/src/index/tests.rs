@@ -147,7 +147,7 @@ fn catch_all_receives_unmatched_addresses() {
     }
     assert!(
         fixture.shared.index.read().user_by_login("whoever").is_none(),
-        "no sign-on by wildcard"
+        "no sign-in by wildcard"
     );
 }
 

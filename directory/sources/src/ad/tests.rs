@@ -237,8 +237,8 @@ fn entries_without_key_name_or_known_class_are_skipped() {
 
 #[test]
 fn user_filter_can_only_narrow_the_search() {
-    for good in ["", " (mail=*) ", "(|(a=1)(b=2))", "(cn=a\\2ab)"] {
-        let filter = accounts_filter(good).unwrap();
+    for valid in ["", " (mail=*) ", "(|(a=1)(b=2))", "(cn=a\\2ab)"] {
+        let filter = accounts_filter(valid).unwrap();
         assert!(ldap3::parse_filter(&filter).is_ok(), "{filter}");
     }
     for bad in ["mail=*", "(mail=*", "(a=1)(b=2)", "(a=1))(|(b=2)", "(a=1))", "()", "(&)x"] {

@@ -68,7 +68,7 @@ fn each_invalid_certificate_gets_a_specific_error() {
     nameless.subject_alt_names.clear();
     let mut other = CertificateParams::new(["dc2.ad.example.test".to_owned()]).unwrap();
     other.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    let untrusted = TestCa::new(TestCa::params("Stranger"));
+    let untrusted = TestCa::new(TestCa::params("Untrusted"));
     for (chain, part) in [
         (vec![below.issue(server_params()), below.der()], ""),
         (vec![root.issue(expired(server_params()))], "has expired or is not yet valid"),

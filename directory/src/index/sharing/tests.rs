@@ -100,7 +100,7 @@ fn delegates_open_shared_mailboxes_but_only_send_for_users() {
         account: id(ANNA),
         state: AccountState::Disabled(AccountState::SHARED.into()),
     });
-    assert_eq!(access(&fixture, BOB, ANNA, 7), None, "her deputies do not become her members");
+    assert_eq!(access(&fixture, BOB, ANNA, 7), None, "delegates do not become members");
     fixture.ok(Delegate { owner: id(INFO), delegate: id(TEAM) }.set(false));
     assert_eq!(access(&fixture, BOB, INFO, 7), None);
     fixture

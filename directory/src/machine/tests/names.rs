@@ -123,7 +123,7 @@ fn local_accounts_keep_addresses_and_shadowed_user_is_reported() {
     fixture.put(user(10, "anna", &["bob"]));
     let outcome = fixture.ok(sync(vec![mapped(user(20, "bob", &[]), 1)]));
     assert!(outcome.collisions[0].problems[0].contains("bob@example.test belongs to"));
-    assert_eq!(fixture.account(id(20)).state, AccountState::Enabled, "he can sign on");
+    assert_eq!(fixture.account(id(20)).state, AccountState::Enabled, "it can sign in");
     assert_eq!(login(&fixture, "bob"), Some(20));
     assert_eq!(fixture.targets("bob@example.test"), ["anna"]);
     let outcome = fixture.ok(sync(vec![mapped(user(21, "anna", &[]), 2)]));

@@ -50,7 +50,7 @@ fn mapped_account_with_taken_name_is_disabled_until_name_is_free() {
     assert_eq!(
         fixture.shared.index.read().user_by_login("anna").map(|a| a.id()),
         Some(id(20)),
-        "mended"
+        "repaired"
     );
     assert_eq!(fixture.account(id(20)).state, AccountState::Enabled);
     assert!(fixture.shared.index.read().configuration.collisions.is_empty());
@@ -217,7 +217,7 @@ fn hidden_account_stays_hidden_when_collision_is_resolved() {
     hidden.published = false;
     fixture.put(hidden);
     fixture.ok(Change::RemoveAccount(id(10)));
-    assert_eq!(fixture.targets("info@example.test"), ["bob"], "mended");
+    assert_eq!(fixture.targets("info@example.test"), ["bob"], "repaired");
     assert!(!fixture.account(id(20)).published);
 }
 
