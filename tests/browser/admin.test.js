@@ -266,7 +266,7 @@ test("a name that was typed but not selected prevents saving, and a refetch keep
   // Without its group, this rule would apply to everybody.
   await go(page, "Access rules");
   await page.getByRole("button", { name: "Add a rule" }).click();
-  await dialog.getByLabel("For members of the group").fill(name);
+  await dialog.getByLabel("Applies to group").fill(name);
   await save.click();
   await dialog.getByRole("alert").getByText(`contains “${name}”`).waitFor();
   await callApi(tab, "DELETE", path);
@@ -459,12 +459,12 @@ test("the lock-out of an address is ended, and a name that nobody has is refused
   const { page } = tab;
   const dialog = page.getByRole("dialog");
   await go(page, "Failed sign-ins");
-  await page.getByRole("button", { name: "End a lock-out" }).click();
-  await dialog.getByRole("textbox", { name: "User or address" }).fill("nobody-here");
-  await dialog.getByRole("button", { name: "End it" }).click();
+  await page.getByRole("button", { name: "Clear a lockout" }).click();
+  await dialog.getByRole("textbox", { name: "User or IP address" }).fill("nobody-here");
+  await dialog.getByRole("button", { name: "Unlock" }).click();
   await dialog.getByRole("alert").waitFor();
-  await dialog.getByRole("textbox", { name: "User or address" }).fill("192.0.2.7");
-  await dialog.getByRole("button", { name: "End it" }).click();
+  await dialog.getByRole("textbox", { name: "User or IP address" }).fill("192.0.2.7");
+  await dialog.getByRole("button", { name: "Unlock" }).click();
   await dialog.getByText("192.0.2.7 is not locked out").waitFor();
   await shot(page, "unlock");
   await finish(tab);

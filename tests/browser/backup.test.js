@@ -17,7 +17,7 @@ const step = (page, title) => page.getByRole("heading", { name: title, level: 1 
 
 async function restore(page, file, passphrase) {
   await page.locator('input[type="file"]').setInputFiles(file);
-  await page.getByLabel("Its passphrase").fill(passphrase);
+  await page.getByLabel("Backup passphrase").fill(passphrase);
   await page.getByRole("button", { name: "Restore now" }).click();
 }
 
@@ -26,9 +26,9 @@ test("what one node gives, a blank one takes", async () => {
   const tab = await open(browser, url, DESK);
   await signOn(tab.page, url, "admin", need("POSTHOUSE_PASSWORD"));
   await go(tab.page, "Backup");
-  await tab.page.getByText("No backup was taken so far").waitFor();
+  await tab.page.getByText("No backup has been made yet").waitFor();
   const passphrase = tab.page.getByRole("textbox", { name: "Passphrase", exact: true });
-  const again = tab.page.getByRole("textbox", { name: "Passphrase again" });
+  const again = tab.page.getByRole("textbox", { name: "Confirm passphrase" });
   const take = tab.page.getByRole("button", { name: "Download a backup" });
   await passphrase.fill("too short");
   await again.fill("too short");
@@ -41,26 +41,26 @@ test("what one node gives, a blank one takes", async () => {
   const download = await saving;
   assert.match(download.suggestedFilename(), /^example\.test-\d{4}-\d\d-\d\d\.posthouse$/);
   const file = await download.path();
-  await tab.page.getByText(/The last one was taken on/).waitFor();
+  await tab.page.getByText(/The last backup was made on/).waitFor();
   await shot(tab.page, "backup");
 
   const blank = await open(browser, need("POSTHOUSE_SETUP_URL"), PHONE);
   const { page } = blank;
   await page.goto(`${need("POSTHOUSE_SETUP_URL")}/`);
-  await page.getByLabel("Code from the console").fill(need("POSTHOUSE_SETUP_CODE"));
-  await page.getByRole("button", { name: "Begin" }).click();
-  await step(page, "What this node becomes");
-  await page.getByRole("radio", { name: /restored from a backup/ }).check();
+  await page.getByLabel("Setup code").fill(need("POSTHOUSE_SETUP_CODE"));
+  await page.getByRole("button", { name: "Start setup" }).click();
+  await step(page, "Setup type");
+  await page.getByRole("radio", { name: "Restore from a backup" }).check();
   await page.getByRole("button", { name: "Continue" }).click();
   await step(page, "Backup");
   await page.getByRole("button", { name: "Restore now" }).click();
-  await page.getByText("Choose the file with the backup.").waitFor();
+  await page.getByText("Select the backup file.").waitFor();
   await restore(page, file, "another passphrase");
   await page.getByText(/The passphrase does not open this backup/).waitFor();
   await assertFits(page);
   await shot(page, "restore-refused");
   await restore(page, file, PASSPHRASE);
-  await page.getByRole("heading", { name: "The node is set up" }).waitFor({ timeout: 60_000 });
+  await page.getByRole("heading", { name: "Setup is complete" }).waitFor({ timeout: 60_000 });
   await shot(page, "restore-done");
   blank.complaints.length = 0; // the node took its services up anew in between
   await finish(blank);

@@ -29,7 +29,7 @@ test("this node, its store and what would be lost with it are shown", async () =
   await nodes.getByText("active").first().waitFor();
   await page.getByRole("table", { name: "If a node were lost" }).waitFor();
   await shot(page, "cluster-nodes");
-  for (const name of ["Stores", "Reachability", "Moves", "Invites", "Certificates"]) {
+  for (const name of ["Stores", "Reachability", "Moves", "Invitations", "Certificates"]) {
     await page.getByRole("tab", { name }).click();
     await page.getByRole("tabpanel", { name }).waitFor();
     await assertFits(page);
@@ -54,14 +54,14 @@ test("an invitation is shown once, as text and as a picture, with the time that 
   await page.getByRole("button", { name: "Invite a node" }).click();
   const dialog = page.getByRole("dialog", { name: "Invite a node" });
   await dialog.getByLabel("Host name of the new node").fill("bad\tname");
-  await dialog.getByRole("button", { name: "Make the code" }).click();
+  await dialog.getByRole("button", { name: "Create invitation" }).click();
   await dialog.getByRole("alert").first().waitFor();
   await dialog.getByLabel("Host name of the new node").fill("n9.browser.test");
-  await dialog.getByRole("button", { name: "Make the code" }).click();
+  await dialog.getByRole("button", { name: "Create invitation" }).click();
   const code = (await dialog.getByLabel("Code", { exact: true }).innerText()).trim();
   assert.ok(code.length > 3, code);
-  await dialog.getByRole("img", { name: "The code as a picture" }).waitFor();
-  await dialog.getByText(/^Good for (1:00:00|59:\d\d)$/).waitFor();
+  await dialog.getByRole("img", { name: "QR code" }).waitFor();
+  await dialog.getByText(/^Expires in (1:00:00|59:\d\d)$/).waitFor();
   await dialog.getByRole("button", { name: "Copy the code" }).click();
   assert.equal(await page.evaluate(() => navigator.clipboard.readText()), code);
   await shot(page, "cluster-invite");
@@ -69,9 +69,9 @@ test("an invitation is shown once, as text and as a picture, with the time that 
   await dialog.waitFor({ state: "hidden" });
   assert.doesNotMatch(await page.content(), new RegExp(code.slice(0, 20)), "the code is gone from the page");
   if (code !== "TEST") {
-    await page.getByRole("tab", { name: "Invites" }).click();
-    const row = page.getByRole("table", { name: "Invites" }).getByRole("row", { name: /n9\.browser\.test/ }).first();
-    await row.getByText("can be used").waitFor();
+    await page.getByRole("tab", { name: "Invitations" }).click();
+    const row = page.getByRole("table", { name: "Invitations" }).getByRole("row", { name: /n9\.browser\.test/ }).first();
+    await row.getByText("valid", { exact: true }).waitFor();
     await row.getByRole("button", { name: "Revoke" }).click();
     await page.getByRole("dialog", { name: /^Revoke/ }).getByRole("button", { name: "Revoke" }).click();
     await row.getByText("revoked").waitFor();
@@ -92,8 +92,8 @@ test("an order says first what it does, and nothing is done before it is confirm
   await shot(page, "cluster-node");
   await node.getByRole("button", { name: "Leave" }).click();
   const dialog = page.getByRole("dialog", { name: "Leave the cluster" });
-  await dialog.getByText("What is done").or(dialog.getByText("This is not done")).first().waitFor();
-  const refused = (await dialog.getByText("This is not done").count()) > 0;
+  await dialog.getByText("Planned steps").or(dialog.getByText("This operation is not possible")).first().waitFor();
+  const refused = (await dialog.getByText("This operation is not possible").count()) > 0;
   assert.equal(await dialog.getByRole("button", { name: "Leave" }).isDisabled(), refused);
   await shot(page, "cluster-leave");
   await dialog.getByRole("button", { name: "Cancel" }).click();

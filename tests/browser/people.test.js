@@ -35,12 +35,12 @@ test("an access rule for a group is made, changed and removed; one that locks it
   await page.getByText("There are no rules").waitFor();
   await page.getByRole("button", { name: "Add a rule" }).click();
   await dialog.getByRole("textbox", { name: "Name" }).fill("office");
-  await dialog.getByLabel("Only from these networks").fill("10.0.0.0/8");
+  await dialog.getByLabel("Allowed networks").fill("10.0.0.0/8");
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.getByRole("alert").waitFor();
   assert.match(await dialog.getByRole("alert").innerText(), /could lock you out/);
   await dialog.getByRole("checkbox", { name: "Web and API" }).uncheck();
-  await chooseGroup(page, dialog, "For members of the group", "team");
+  await chooseGroup(page, dialog, "Applies to group", "team");
   await shot(page, "access-rule");
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.waitFor({ state: "hidden" });
@@ -51,13 +51,13 @@ test("an access rule for a group is made, changed and removed; one that locks it
 
   await row.getByRole("button", { name: "office" }).click();
   await dialog.getByText("team").waitFor();
-  await dialog.getByRole("switch", { name: "The rule is in force" }).click();
+  await dialog.getByRole("switch", { name: "Enabled" }).click();
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.waitFor({ state: "hidden" });
-  await row.getByText("off", { exact: true }).waitFor();
+  await row.getByText("disabled", { exact: true }).waitFor();
   await row.getByRole("button", { name: "office" }).click();
-  await dialog.getByRole("button", { name: "Remove", exact: true }).click();
-  await page.getByRole("dialog", { name: "Remove office?" }).getByRole("button", { name: "Remove" }).click();
+  await dialog.getByRole("button", { name: "Delete rule", exact: true }).click();
+  await page.getByRole("dialog", { name: "Delete rule office?" }).getByRole("button", { name: "Delete rule" }).click();
   await page.getByText("There are no rules").waitFor();
   await finish(tab);
 });
@@ -130,7 +130,7 @@ test("a failed sign-on leads to its cause in the guide", async () => {
   await page.getByRole("button", { name: /nobody-here/ }).click();
   await shot(page, "failure");
   await page.getByRole("link", { name: "unknown-user" }).click();
-  await page.getByRole("heading", { name: "Causes of failed sign-ons", level: 1 }).waitFor();
+  await page.getByRole("heading", { name: "Causes of failed sign-ins", level: 1 }).waitFor();
   const cause = page.getByRole("region", { name: "unknown-user" });
   await cause.getByText("No user has this name.").waitFor();
   await page.waitForFunction(() => document.activeElement?.id === "unknown-user");
@@ -142,7 +142,7 @@ test("a failed sign-on leads to its cause in the guide", async () => {
 test("these pages fit a telephone", async () => {
   const tab = await administrator("/access", "Access rules", PHONE);
   const { page } = tab;
-  for (const [path, title] of [["/access", "Access rules"], ["/templates", "Templates"], ["/import", "Import users"], ["/causes", "Causes of failed sign-ons"]]) {
+  for (const [path, title] of [["/access", "Access rules"], ["/templates", "Templates"], ["/import", "Import users"], ["/causes", "Causes of failed sign-ins"]]) {
     await page.goto(`${URL}${path}`);
     await page.getByRole("heading", { name: title, level: 1 }).waitFor();
     await loaded(page);

@@ -21,22 +21,22 @@ test("a plan is made, runs, and gives a message back", async () => {
   await signOn(page, url, "admin", need("POSTHOUSE_PASSWORD"));
   await go(page, "Backup");
 
-  await press("Add a plan");
-  for (const [kind, field] of [["smb", "Share"], ["nfs", "Exported path"], ["s3", "Bucket"], ["folder", "Path"]]) {
-    await dialog.getByLabel("Kind of place").selectOption(kind);
+  await press("Add a backup job");
+  for (const [kind, field] of [["smb", "Share"], ["nfs", "Export path"], ["s3", "Bucket"], ["folder", "Path"]]) {
+    await dialog.getByLabel("Storage type").selectOption(kind);
     await dialog.getByRole("textbox", { name: field, exact: true }).waitFor();
   }
   await dialog.getByLabel("Path").fill(`${place}/not-there`);
-  await press("Try it");
+  await press("Test connection");
   await dialog.getByRole("alert").getByText(/not-there/).waitFor();
   await dialog.getByLabel("Path").fill(place);
-  await press("Try it");
-  await dialog.getByText("This node can write and read there").waitFor();
-  await dialog.getByText("It is empty.").waitFor();
-  await dialog.getByLabel("Passphrase of the backups").fill("canary of a plan");
+  await press("Test connection");
+  await dialog.getByText("This node has read and write access").waitFor();
+  await dialog.getByText("The location is empty.").waitFor();
+  await dialog.getByLabel("Backup passphrase").fill("canary of a plan");
   await press("Save");
-  await dialog.getByText("The two passphrases are not the same.").first().waitFor();
-  await dialog.getByLabel("Once more").fill("canary of a plan");
+  await dialog.getByText("The passphrases do not match.").first().waitFor();
+  await dialog.getByLabel("Confirm passphrase").fill("canary of a plan");
   await dialog.getByLabel("Sun").uncheck();
   await shot(page, "backup-plan");
   await press("Save");
@@ -44,33 +44,33 @@ test("a plan is made, runs, and gives a message back", async () => {
   await plan.getByText(/Mon, Tue, Wed, Thu, Fri, Sat at 01:00/).waitFor();
   await press("Back up now");
   await plan.getByText(/4 mailboxes with 2 messages/).waitFor();
-  await press("Rehearse now");
-  await plan.getByText(/passed\. 2 messages came back/).waitFor();
+  await press("Run restore test");
+  await plan.getByText(/passed\. 2 messages restored and verified/).waitFor();
   await shot(page, "backup-plans");
 
-  await press("Get something back");
+  await press("Restore items");
   await press("anna@example.test");
   await press("Restore INBOX");
-  await dialog.getByRole("radio", { name: "Only what is missing" }).check();
-  await press("Show what would happen");
-  await dialog.getByText("There is nothing to bring back").waitFor();
+  await dialog.getByRole("radio", { name: "Restore missing items only" }).check();
+  await press("Preview");
+  await dialog.getByText("There is nothing to restore").waitFor();
   await page.keyboard.press("Escape");
   await page.getByLabel("Sender or subject").fill("LUNCH");
   await page.getByRole("cell", { name: "<b>lunch</b>", exact: true }).waitFor();
   assert.equal(await page.getByRole("cell", { name: "offer", exact: true }).count(), 0);
   await shot(page, "backup-browse");
   await press("Restore <b>lunch</b>");
-  await press("Show what would happen");
-  await dialog.getByText(/^1 item to bring back/).waitFor();
+  await press("Preview");
+  await dialog.getByText(/^1 item to restore/).waitFor();
   await dialog.getByRole("button", { name: /^Restored \d{4}-\d\d-\d\d\/INBOX$/ }).click();
-  await dialog.getByRole("row", { name: /<b>lunch<\/b>.*comes back/ }).waitFor();
+  await dialog.getByRole("row", { name: /<b>lunch<\/b>.*Restore$/ }).waitFor();
   await assertAccessible(page);
   await shot(page, "backup-preview");
   await press("Restore now");
-  await dialog.getByText("Everything is back").waitFor();
+  await dialog.getByText("Restore completed").waitFor();
   await page.keyboard.press("Escape");
-  await press("Back to the plans");
-  await page.getByRole("row", { name: /1 item of "INBOX" of anna@example\.test.*Everything is back/ }).waitFor();
+  await press("Back to backup jobs");
+  await page.getByRole("row", { name: /1 item of "INBOX" of anna@example\.test.*Restore completed/ }).waitFor();
 
   renameSync(place, `${place}-away`);
   await press("Back up now");

@@ -22,9 +22,9 @@ test("a new domain joins a directory by its name, an administrator and the passw
   const tab = await open(browser, URL, DESK);
   const { page } = tab;
   await page.goto(`${URL}/`);
-  await page.getByLabel("Code from the console").fill(need("POSTHOUSE_SETUP_CODE"));
-  await page.getByRole("button", { name: "Begin" }).click();
-  await step(page, "What this node becomes");
+  await page.getByLabel("Setup code").fill(need("POSTHOUSE_SETUP_CODE"));
+  await page.getByRole("button", { name: "Start setup" }).click();
+  await step(page, "Setup type");
   await next(page);
   await page.getByLabel("Mail domain").fill("example.test");
   await page.getByLabel("Host name of this node").fill("mail.example.test");
@@ -34,33 +34,33 @@ test("a new domain joins a directory by its name, an administrator and the passw
   await page.getByRole("status").waitFor({ state: "detached" });
   await next(page);
   await page.getByRole("textbox", { name: "Password", exact: true }).fill(PASSWORD);
-  await page.getByRole("textbox", { name: "Password again" }).fill(PASSWORD);
+  await page.getByRole("textbox", { name: "Confirm password" }).fill(PASSWORD);
   await next(page);
 
   await step(page, "Directory");
-  await page.getByRole("radio", { name: "Join an Active Directory now" }).check();
+  await page.getByRole("radio", { name: "Join Active Directory now" }).check();
   await page.getByLabel("Active Directory domain").fill(DOMAIN);
   await page.getByLabel("Password", { exact: false }).first().fill("not the password");
   await next(page);
-  await page.getByText("Look first whether the directory can be joined.").waitFor();
-  const look = page.getByRole("button", { name: "Look whether it can be joined" });
+  await page.getByText("Test the connection before you continue.").waitFor();
+  const look = page.getByRole("button", { name: "Test connection" });
   await look.click();
-  await page.getByRole("checkbox", { name: /It is the same/ }).check({ timeout: 60_000 });
+  await page.getByRole("checkbox", { name: /The fingerprints match/ }).check({ timeout: 60_000 });
   await shot(page, "setup-directory-1-certificate");
   await look.click();
   await page.getByText(/rejected the name or password/).first().waitFor({ timeout: 60_000 });
   await shot(page, "setup-directory-2-refused");
   await page.getByLabel("Password", { exact: false }).first().fill(need("POSTHOUSE_AD_PASSWORD"));
   await look.click();
-  await page.getByText("It can be joined", { exact: true }).waitFor({ timeout: 60_000 });
+  await page.getByText("Ready to join", { exact: true }).waitFor({ timeout: 60_000 });
   await assertFits(page);
   await next(page);
 
   await step(page, "Summary");
-  await page.getByText(`joins ${DOMAIN}`).waitFor();
+  await page.getByText(`Join ${DOMAIN}`).waitFor();
   await page.getByRole("button", { name: "Set up now" }).click();
-  await page.getByRole("heading", { name: "The node is set up" }).waitFor({ timeout: 120_000 });
-  await page.getByText(`This cluster is POSTHOUSE$ of ${DOMAIN}.`).waitFor();
+  await page.getByRole("heading", { name: "Setup is complete" }).waitFor({ timeout: 120_000 });
+  await page.getByText(`This cluster has joined as POSTHOUSE$ of ${DOMAIN}.`).waitFor();
   await shot(page, "setup-directory-3-done");
   const url = await servesAt(browser);
   tab.complaints.length = 0; // the node took its services up anew in between
@@ -72,6 +72,6 @@ test("a new domain joins a directory by its name, an administrator and the passw
   await admin.page.getByRole("heading", { name: DOMAIN }).waitFor();
   await admin.page.getByText("POSTHOUSE$", { exact: true }).waitFor();
   await shot(admin.page, "setup-directory-4-membership");
-  assert.equal(await admin.page.getByText("Some names are missing").count(), 0);
+  assert.equal(await admin.page.getByText("Service principal names (SPNs) are missing").count(), 0);
   await finish(admin);
 });

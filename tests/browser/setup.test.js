@@ -47,25 +47,25 @@ const step = (page, title) => page.getByRole("heading", { name: title, level: 1 
 
 /** The door for joining: what is wrong is said before anything is sent; a cluster that is not there changes nothing. */
 async function joinDoor(page) {
-  await page.getByRole("radio", { name: /further node/ }).check();
+  await page.getByRole("radio", { name: "Join an existing cluster" }).check();
   await next(page);
   await step(page, "Invitation");
   await next(page);
-  await page.getByText("The code of the invitation is missing.").waitFor();
-  const code = page.getByRole("textbox", { name: "Code" });
+  await page.getByText("Enter the invitation code.").waitFor();
+  const code = page.getByRole("textbox", { name: "Invitation code" });
   await code.fill(ALTERED_CODE);
   await page.getByText(/look at group 2/i).waitFor();
   await next(page);
-  await page.getByText("The code is not right yet").waitFor();
+  await page.getByText("The invitation code has not been verified").waitFor();
   await code.fill(CODE_OF_NOBODY.toLowerCase());
-  await page.getByText("This node will knock at 127.0.0.1:1.").waitFor();
+  await page.getByText("This node will connect to 127.0.0.1:1.").waitFor();
   await page.getByLabel("Host name of this node").fill("second");
   await next(page);
-  await page.getByText("The host name is not a full name").waitFor();
+  await page.getByText("The host name must be fully qualified").waitFor();
   await page.getByLabel("Host name of this node").fill("mail2.browser.test");
   await page.getByLabel("Addresses of this node").fill("10.1.0.2");
   await next(page);
-  await page.getByText("“10.1.0.2” is no address with a port").waitFor();
+  await page.getByText("“10.1.0.2” is not an address with a port").waitFor();
   await page.getByLabel("Addresses of this node").fill("10.1.0.2:4041");
   await page.getByLabel("Site").fill("hamburg");
   await assertFits(page);
@@ -80,11 +80,11 @@ async function joinDoor(page) {
   await page.getByRole("button", { name: "Join now" }).click();
   await page.getByRole("alert").waitFor({ timeout: 60_000 });
   await shot(page, "setup-1-join-refused");
-  for (const title of ["Checks", "Invitation", "What this node becomes"]) {
+  for (const title of ["Checks", "Invitation", "Setup type"]) {
     await page.getByRole("button", { name: "Back" }).click();
     await step(page, title);
   }
-  await page.getByRole("radio", { name: /new domain/ }).check();
+  await page.getByRole("radio", { name: "New installation" }).check();
 }
 
 test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh node is given" }, async () => {
@@ -94,21 +94,21 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await page.goto(`${URL}/`);
   await step(page, "Set up this node");
   assert.match(page.url(), /\/setup$/);
-  await page.getByLabel("Code from the console").fill("wrong-code-0000");
-  await page.getByRole("button", { name: "Begin" }).click();
+  await page.getByLabel("Setup code").fill("wrong-code-0000");
+  await page.getByRole("button", { name: "Start setup" }).click();
   await page.getByRole("alert").waitFor();
   await assertFits(page);
   await shot(page, "setup-0-wrong-code");
-  await page.getByLabel("Code from the console").fill(code);
+  await page.getByLabel("Setup code").fill(code);
   await page.keyboard.press("Enter");
 
-  await step(page, "What this node becomes");
+  await step(page, "Setup type");
   await shot(page, "setup-1-choice");
 
   const second = await open(browser, URL);
   await second.page.goto(`${URL}/`);
-  await second.page.getByLabel("Code from the console").fill(code);
-  await second.page.getByRole("button", { name: "Begin" }).click();
+  await second.page.getByLabel("Setup code").fill(code);
+  await second.page.getByRole("button", { name: "Start setup" }).click();
   await second.page.getByRole("alert").waitFor();
   await shot(second.page, "setup-second-browser");
   await finish(second);
@@ -116,7 +116,7 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await joinDoor(page);
 
   await next(page);
-  await step(page, "Names");
+  await step(page, "Domain and host name");
   await page.getByLabel("Mail domain").fill("not a domain");
   await next(page);
   await page.getByRole("alert").waitFor();
@@ -142,40 +142,40 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await next(page);
   await page.getByRole("alert").waitFor();
   await page.getByRole("textbox", { name: "Password", exact: true }).fill(PASSWORD);
-  await page.getByRole("textbox", { name: "Password again" }).fill("something else");
+  await page.getByRole("textbox", { name: "Confirm password" }).fill("something else");
   await next(page);
-  await page.getByText("The two passwords are not the same.").waitFor();
-  await page.getByRole("textbox", { name: "Password again" }).fill(PASSWORD);
+  await page.getByText("The passwords do not match.").waitFor();
+  await page.getByRole("textbox", { name: "Confirm password" }).fill(PASSWORD);
   await shot(page, "setup-4-administrator");
   await next(page);
 
   await step(page, "Directory");
-  await page.getByRole("radio", { name: "Join an Active Directory now" }).check();
+  await page.getByRole("radio", { name: "Join Active Directory now" }).check();
   await page.getByLabel("Active Directory domain").fill("ad.browser.test");
   await page.getByLabel("Password", { exact: false }).first().fill(CANARY);
-  await page.getByRole("button", { name: /^More/ }).click();
+  await page.getByRole("button", { name: "Advanced options" }).click();
   await page.getByLabel("Domain controllers").fill("127.0.0.1:1");
-  await page.getByRole("button", { name: "Look whether it can be joined" }).click();
+  await page.getByRole("button", { name: "Test connection" }).click();
   await page.getByRole("alert").waitFor({ timeout: 60_000 });
   await assertFits(page);
   await shot(page, "setup-5-join");
-  await page.getByRole("radio", { name: "Only read the accounts" }).check();
+  await page.getByRole("radio", { name: "Synchronise accounts only" }).check();
   await page.getByLabel("Active Directory domain").fill("ad.browser.test");
-  await page.getByLabel("Account to read with").fill("reader@ad.browser.test");
-  await page.getByLabel("Its password").fill(CANARY);
+  await page.getByLabel("Bind account").fill("reader@ad.browser.test");
+  await page.getByLabel("Bind password").fill(CANARY);
   await page.getByLabel("Domain controllers").fill("127.0.0.1:1");
-  await page.getByRole("button", { name: "Test: what would be mapped?" }).click();
+  await page.getByRole("button", { name: "Test and preview" }).click();
   await page.getByRole("alert").waitFor({ timeout: 60_000 });
   await assertFits(page);
   await shot(page, "setup-5-directory");
-  await page.getByRole("radio", { name: "No directory, or later" }).check();
+  await page.getByRole("radio", { name: "No directory" }).check();
   await next(page);
 
   await step(page, "Summary");
   await page.getByText("admin@browser.test").waitFor();
   await shot(page, "setup-6-summary");
   await page.getByRole("button", { name: "Set up now" }).click();
-  await page.getByRole("heading", { name: "The node is set up" }).waitFor({ timeout: 60_000 });
+  await page.getByRole("heading", { name: "Setup is complete" }).waitFor({ timeout: 60_000 });
   await shot(page, "setup-7-done");
   const kept = await page.evaluate(() => JSON.stringify([{ ...localStorage }, { ...sessionStorage }, location.href]));
   assert.doesNotMatch(kept, /canary|first password/, "nothing secret stays in the browser");

@@ -46,22 +46,22 @@ test("a service account opens the mailboxes that it may open, and no others, unt
   const tab = await administrator("/service-accounts", "Service accounts");
   const { page } = tab;
   const dialog = page.getByRole("dialog").first();
-  await page.getByText("Nobody may act as others").waitFor();
+  await page.getByText("There are no service accounts").waitFor();
   await shot(page, "service-accounts-none");
   await page.getByRole("button", { name: "Add a service account" }).click();
-  await dialog.getByLabel("Login name").fill("archive");
-  await dialog.getByRole("button", { name: "Add it" }).click();
+  await dialog.getByLabel("Username").fill("archive");
+  await dialog.getByRole("button", { name: "Add", exact: true }).click();
   await dialog.getByText("Choose at least one user, group or domain").waitFor();
   await choose(page, dialog, "Add a user or a group", "team");
   for (const service of ["Mail (POP3)", "Sending", "Address book"]) await dialog.getByRole("checkbox", { name: service }).uncheck();
-  await dialog.getByLabel("Only from these addresses").fill("the office");
-  await dialog.getByRole("button", { name: "Add it" }).click();
+  await dialog.getByLabel("Allowed networks").fill("the office");
+  await dialog.getByRole("button", { name: "Add", exact: true }).click();
   await dialog.getByRole("alert").waitFor();
   await shot(page, "service-account-refused");
   const left = await tab.context.request.get(`${URL}/api/v1/users?search=archive`, { ignoreHTTPSErrors: true });
   assert.equal((await left.json()).total, 0, "nothing half made stays");
-  await dialog.getByLabel("Only from these addresses").fill("127.0.0.0/8");
-  await dialog.getByRole("button", { name: "Add it" }).click();
+  await dialog.getByLabel("Allowed networks").fill("127.0.0.0/8");
+  await dialog.getByRole("button", { name: "Add", exact: true }).click();
   const password = await dialog.getByLabel("Password", { exact: true }).innerText();
   await shot(page, "service-account-made");
   await dialog.getByRole("button", { name: "Close" }).last().click();
@@ -87,9 +87,9 @@ test("a service account opens the mailboxes that it may open, and no others, unt
   await becomes("OK", () => as("bob"));
 
   await row.getByRole("button", { name: "archive" }).click();
-  await dialog.getByRole("button", { name: "Withdraw" }).click();
-  await page.getByRole("dialog", { name: /^Withdraw/ }).last().getByRole("button", { name: "Withdraw" }).click();
-  await page.getByText("Nobody may act as others").waitFor();
+  await dialog.getByRole("button", { name: "Revoke" }).click();
+  await page.getByRole("dialog", { name: /^Revoke/ }).last().getByRole("button", { name: "Revoke" }).click();
+  await page.getByText("There are no service accounts").waitFor();
   await becomes("NO", () => as("bob"));
   await finish(tab);
 });
@@ -105,17 +105,17 @@ test("certificates of a trusted authority sign on, and so do those that are regi
   const { page } = tab;
   const dialog = page.getByRole("dialog").first();
   assert.match(await external("anna"), /^(NO|BAD)/);
-  await page.getByRole("switch", { name: "Ask mail programs" }).click();
-  await page.getByRole("button", { name: "Trust an authority" }).click();
-  await dialog.getByRole("button", { name: "Trust it" }).click();
-  await dialog.getByText("Choose the file with the certificate").waitFor();
+  await page.getByRole("switch", { name: "Request client certificates" }).click();
+  await page.getByRole("button", { name: "Add a trusted CA" }).click();
+  await dialog.getByRole("button", { name: "Add", exact: true }).click();
+  await dialog.getByText("A certificate file is required").waitFor();
   const upload = dialog.locator("input[type=file]");
   await upload.setInputFiles(file("anna.pem"));
-  await dialog.getByRole("button", { name: "Trust it" }).click();
+  await dialog.getByRole("button", { name: "Add", exact: true }).click();
   await dialog.getByRole("alert").getByText(/not of an authority/).waitFor();
   await shot(page, "authority-refused");
   await upload.setInputFiles(file("authority.pem"));
-  await dialog.getByRole("button", { name: "Trust it" }).click();
+  await dialog.getByRole("button", { name: "Add", exact: true }).click();
   await dialog.waitFor({ state: "hidden" });
   await becomes("OK", () => external("anna"));
 
@@ -135,15 +135,15 @@ test("certificates of a trusted authority sign on, and so do those that are regi
   await shot(page, "user-certificates");
 
   await page.goto(`${URL}/client-certificates`);
-  const trusted = page.getByRole("table", { name: "Trusted authorities" });
-  await page.getByRole("table", { name: "Certificates of users" }).getByRole("row", { name: /bob@example.test scanner/ }).waitFor();
+  const trusted = page.getByRole("table", { name: "Trusted CAs" });
+  await page.getByRole("table", { name: "User certificates" }).getByRole("row", { name: /bob@example.test scanner/ }).waitFor();
   await shot(page, "client-certificates");
   await trusted.getByRole("row").last().getByRole("button").click();
-  await dialog.getByText("Good until").waitFor();
+  await dialog.getByText("Valid until").waitFor();
   await shot(page, "authority");
   await dialog.getByRole("button", { name: "Remove" }).click();
   await page.getByRole("dialog", { name: /^Remove/ }).last().getByRole("button", { name: "Remove" }).click();
-  await page.getByText("No authority is trusted").waitFor();
+  await page.getByText("There are no trusted CAs").waitFor();
   await becomes("NO", () => external("anna"));
   await becomes("OK", () => external("bob"));
   await finish(tab);
@@ -189,7 +189,7 @@ test("these pages fit a telephone", async () => {
   }
   await page.goto(`${URL}/service-accounts`);
   await page.getByRole("button", { name: "Add a service account" }).click();
-  await page.getByRole("dialog").getByLabel("Login name").waitFor();
+  await page.getByRole("dialog").getByLabel("Username").waitFor();
   await assertFits(page);
   await shot(page, "phone-service-account-add");
   await finish(tab);

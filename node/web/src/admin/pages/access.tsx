@@ -20,26 +20,26 @@ export function AccessPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ rule?: Rule } | null>(null);
   return (
-    <Page title="Access rules" about="From which networks people may use which service. Where no rule says anything, every address will do."
+    <Page title="Access rules" about="Access rules restrict the networks from which users can use each service. If no rule applies, access is allowed from any IP address."
       actions={rights.full && <Button onClick={() => setOpened({})}>Add a rule</Button>}>
       <Loaded query={rules}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="There are no rules">Everybody may use every service from everywhere.</Empty>
+            <Empty title="There are no rules">All users can use all services from any network.</Empty>
           ) : (
             <Sortable label="Access rules" rows={found} rowKey={(rule) => rule.id} onOpen={(rule) => setOpened({ rule })}
               columns={[
                 { title: "Rule", cell: (rule) => rule.name, by: true },
-                { title: "For", cell: (rule) => (rule.group ? rule.group_name ?? "a group that was removed" : "Everybody"), by: true },
+                { title: "Applies to", cell: (rule) => (rule.group ? rule.group_name ?? "deleted group" : "All users"), by: true },
                 { title: "Services", cell: (rule) => servicesLabel(rule.services), by: true },
-                { title: "Only from", cell: (rule) => rule.networks.join(", ") || "Nowhere", by: true },
-                { title: "State", cell: (rule) => <Badge color={rule.disabled ? "gray" : "green"} variant="light">{rule.disabled ? "off" : "on"}</Badge>, by: (rule) => rule.disabled },
+                { title: "Allowed networks", cell: (rule) => rule.networks.join(", ") || "None", by: true },
+                { title: "Status", cell: (rule) => <Badge color={rule.disabled ? "gray" : "green"} variant="light">{rule.disabled ? "disabled" : "enabled"}</Badge>, by: (rule) => rule.disabled },
               ]} />
           )
         }
       </Loaded>
       <Text size="sm" c="dimmed" maw={640}>
-        If there is a rule for a group of somebody, only such rules count for that person, and the others do not. An address must be in a network of one of the rules that count.
+        If a rule applies to one of a user’s groups, the rules for all users are ignored for that user. The client’s IP address must be allowed by at least one applicable rule.
       </Text>
       {opened && <RuleEditor before={opened.rule} close={() => setOpened(null)} />}
     </Page>
@@ -72,17 +72,17 @@ function RuleEditor({ before, close }: { before?: Rule; close: () => void }) {
     <Editor title={before?.name ?? "Add a rule"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => ticks.length > 0 && save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton what={before.name} consequence="What it alone allowed or forbade is judged by the other rules." onRemoved={close}
+        <RemoveButton label="Delete rule" what={before.name} consequence="Access will be determined by the remaining rules." onRemoved={close}
           remove={() => api("delete", "/access-rules/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
         <TextInput label="Name" required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} data-autofocus />
-        <GroupChoice label="For members of the group" description="Members of groups in it too; empty: for everybody" placeholder="Everybody" groups={group} set={setGroup} most={1}
+        <GroupChoice label="Applies to group" description="Includes members of nested groups. Leave empty to apply the rule to all users." placeholder="All users" groups={group} set={setGroup} most={1}
           readOnly={readOnly} error={fieldError(save.error, "group")} />
         <ServiceChoice label="Services" of={SERVICES} ticks={ticks} set={setTicks} readOnly={readOnly} error={fieldError(save.error, "services")} />
-        <Textarea label="Only from these networks" description="Such as 10.0.0.0/8 or 2001:db8::/32, one in each line; empty: from nowhere" value={networks} readOnly={readOnly} autosize minRows={2}
+        <Textarea label="Allowed networks" description="One per line, such as 10.0.0.0/8 or 2001:db8::/32. If the list is empty, the rule allows no network." value={networks} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => setNetworks(e.currentTarget.value)} error={fieldError(save.error, "networks")} autoCapitalize="none" spellCheck={false} />
-        <Switch label="The rule is in force" description="Open sessions that it forbids end at once." checked={!disabled} disabled={readOnly} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
+        <Switch label="Enabled" description="Open sessions that the rule does not allow end immediately." checked={!disabled} disabled={readOnly} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
       </Stack>
     </Editor>
   );

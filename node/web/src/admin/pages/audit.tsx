@@ -22,8 +22,8 @@ export function AuditPage() {
     getNextPageParam: (last) => (last.length < SIZE ? undefined : last[last.length - 1]?.sequence),
   });
   return (
-    <Page title="Audit log" about="Who changed what, newest first. Passwords and keys are never written here.">
-      <TextInput type="search" aria-label="Search" placeholder="Search what was done, or by whom" maw={420} value={text} onChange={(e) => setText(e.currentTarget.value)}
+    <Page title="Audit log" about="A record of changes and who made them, newest first. Passwords and keys are never logged.">
+      <TextInput type="search" aria-label="Search" placeholder="Search by action or user" maw={420} value={text} onChange={(e) => setText(e.currentTarget.value)}
         autoCapitalize="none" />
       <Loaded query={audit}>
         {(found) => {
@@ -34,12 +34,12 @@ export function AuditPage() {
             <>
               <Listing label="Audit log" rows={lines} rowKey={(line) => line.sequence}
                 columns={[
-                  { title: "What", cell: (line) => line.text },
-                  { title: "Who", cell: (line) => line.who },
-                  { title: "When", cell: (line) => when(line.at) },
+                  { title: "Action", cell: (line) => line.text },
+                  { title: "User", cell: (line) => line.who },
+                  { title: "Time", cell: (line) => when(line.at) },
                 ]} />
               {audit.hasNextPage && (
-                <Center><Button variant="default" loading={audit.isFetchingNextPage} onClick={() => audit.fetchNextPage()}>Show older ones</Button></Center>
+                <Center><Button variant="default" loading={audit.isFetchingNextPage} onClick={() => audit.fetchNextPage()}>Show older entries</Button></Center>
               )}
             </>
           );

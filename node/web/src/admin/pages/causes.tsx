@@ -18,7 +18,7 @@ export function CausesPage() {
   // by keyboard, too, one goes on from the cause that was asked for
   useEffect(() => document.getElementById(wanted)?.focus(), [wanted]);
   return (
-    <Page title="Causes of failed sign-ons" about="Every cause that this program tells apart, by its code: what it means, and what an administrator can do.">
+    <Page title="Causes of failed sign-ins" about="All sign-in error codes, with their meaning and how to resolve them.">
       <TextInput type="search" aria-label="Search" placeholder="Search" maw={420} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />
       <Stack gap="sm">
         {found.length === 0 && <Empty title="Nothing matches" />}

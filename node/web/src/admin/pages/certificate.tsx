@@ -19,7 +19,7 @@ export function CertificatePage() {
   });
   const rights = useRights();
   return (
-    <Page title="Certificate" about="What mail programs and browsers are shown by every node.">
+    <Page title="TLS certificate" about="The certificate that every node presents to mail clients and browsers.">
       <Loaded query={seen}>
         {(tls) => (
           <Stack gap="lg">
@@ -41,32 +41,32 @@ function Shown({ tls }: { tls: Tls }) {
   const queries = useQueryClient();
   const rights = useRights();
   const reset = useMutation({ mutationFn: () => api("delete", "/tls"), onSuccess: () => queries.invalidateQueries() });
-  const given = tls.ordered ? "Ordered from an authority" : "Given by an administrator";
+  const given = tls.ordered ? "ACME certificate" : "Uploaded certificate";
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
         <ProblemAlert error={reset.error} />
-        <Title order={2} size="h4">{tls.given ? given : "Made by the domain’s own authority"}</Title>
-        <Text className="wrap">Issued by {tls.issuer || "nobody yet"}{tls.ends ? `, good until ${when(tls.ends)}` : ""}</Text>
-        {tls.names.length > 0 && <Text className="wrap">Good for {tls.names.join(", ")}{tls.given ? "" : " and each node’s own name"}</Text>}
-        <Text size="sm" c="dimmed">SHA-256</Text>
+        <Title order={2} size="h4">{tls.given ? given : "Certificate from the built-in certificate authority (CA)"}</Title>
+        <Text className="wrap">Issued by {tls.issuer || "(not issued yet)"}{tls.ends ? `, valid until ${when(tls.ends)}` : ""}</Text>
+        {tls.names.length > 0 && <Text className="wrap">Valid for {tls.names.join(", ")}{tls.given ? "" : " and each node’s host name"}</Text>}
+        <Text size="sm" c="dimmed">SHA-256 fingerprint</Text>
         <Code className="wrap">{tls.fingerprint}</Code>
         <Text size="sm" c="dimmed">
-          Keys: {tls.kinds.join(", ")}. Each client is shown the first that it can use; what was not given is made by the domain’s own authority.
+          Key types: {tls.kinds.join(", ")}. Each client receives the first type that it supports. The built-in CA issues a certificate for any type that you have not provided.
         </Text>
         {tls.warning && <Alert color="red" variant="light" title={sentence(tls.warning)} />}
         {tls.missing.length > 0 && (
-          <Alert color="yellow" variant="light" title="Some names are missing">
-            Clients that ask for {tls.missing.join(", ")} are warned.
+          <Alert color="yellow" variant="light" title="The certificate does not cover all host names">
+            Clients that connect to {tls.missing.join(", ")} will show a certificate warning.
           </Alert>
         )}
         <Group>
-          <Button component="a" variant="default" href="/api/v1/tls/authority" download="posthouse-ca.pem">Download the domain’s authority</Button>
-          {tls.given && rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>Use own certificates again</Button>}
+          <Button component="a" variant="default" href="/api/v1/tls/authority" download="posthouse-ca.pem">Download the built-in CA certificate</Button>
+          {tls.given && rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>Revert to the built-in CA</Button>}
         </Group>
         {!tls.given && (
           <Text size="sm" c="dimmed">
-            Programs trust it once the authority is installed on the computer. Further names are in the setting <Code>tls.names</Code>.
+            Clients trust this certificate once the CA certificate is installed on their computer. To add host names, use the setting <Code>tls.names</Code>.
           </Text>
         )}
       </Stack>
@@ -78,13 +78,13 @@ function Shown({ tls }: { tls: Tls }) {
 function Misfits({ tls }: { tls: Tls }) {
   return (
     <Stack gap="xs">
-      <Title order={2} size="h4">Clients that could not connect lately</Title>
-      <Text size="sm" maw={640}>To this node, in the last seven days. Addresses that you do not know are mostly programs that search the Internet.</Text>
-      <Listing label="Clients that could not connect" rows={tls.misfits} rowKey={(one) => one.address}
+      <Title order={2} size="h4">Recent TLS handshake failures</Title>
+      <Text size="sm" maw={640}>These clients failed to connect to this node in the last seven days. Unfamiliar IP addresses are usually Internet scanners.</Text>
+      <Listing label="TLS handshake failures" rows={tls.misfits} rowKey={(one) => one.address}
         columns={[
-          { title: "From", cell: (one) => one.address },
-          { title: "Last", cell: (one) => when(one.at) },
-          { title: "Because", cell: (one) => sentence(one.reason) },
+          { title: "IP address", cell: (one) => one.address },
+          { title: "Last attempt", cell: (one) => when(one.at) },
+          { title: "Reason", cell: (one) => sentence(one.reason) },
         ]} />
     </Stack>
   );
@@ -108,34 +108,34 @@ function Orders({ tls }: { tls: Tls }) {
   return (
     <Paper withBorder p="md">
       <Stack>
-        <Title order={2} size="h4">Order it by itself</Title>
+        <Title order={2} size="h4">Let’s Encrypt (ACME)</Title>
         {orders.agreed ? (
           <>
             <Text className="wrap">
-              {isAwaited(tls) ? `Being ordered from ${orders.directory}…` : `Ordered from ${orders.directory}, and renewed in time.`}
+              {isAwaited(tls) ? `Requesting a certificate from ${orders.directory}…` : `The certificate was obtained from ${orders.directory} and is renewed automatically.`}
               {orders.terms && <> <Anchor href={orders.terms} target="_blank" rel="noreferrer">Terms of service</Anchor></>}
             </Text>
             {orders.left_out.length > 0 && (
-              <Text size="sm">Without {orders.left_out.join(", ")}: no public authority certifies internal names.</Text>
+              <Text size="sm">Not included: {orders.left_out.join(", ")}. Public CAs do not issue certificates for internal names.</Text>
             )}
             {orders.problem && (
-              <Alert color="yellow" variant="light" title="There is no new certificate">
-                {sentence(orders.problem)}{orders.next ? ` It is tried again ${when(orders.next)}.` : ""}
+              <Alert color="yellow" variant="light" title="A new certificate could not be obtained">
+                {sentence(orders.problem)}{orders.next ? ` Next attempt: ${when(orders.next)}.` : ""}
               </Alert>
             )}
             <ProblemAlert error={end.error} />
-            <Group><Button variant="default" loading={end.isPending} onClick={() => end.mutate()}>Order no more</Button></Group>
+            <Group><Button variant="default" loading={end.isPending} onClick={() => end.mutate()}>Disable ACME</Button></Group>
           </>
         ) : (
           <>
             <Text maw={640}>
-              For nodes that the Internet reaches at port 443: an authority such as Let’s Encrypt gives a certificate for the names of the nodes, and it is
-              renewed without you (ACME).
+              An ACME CA such as Let’s Encrypt issues a certificate for the nodes’ host names, which is then renewed automatically.
+              The nodes must be reachable from the Internet on port 443.
             </Text>
-            <TextInput label="Directory URL of the authority" value={directory} onChange={(e) => setDirectory(e.currentTarget.value)} maw={640} />
-            <Checkbox label="I agree to the terms of service of this authority" checked={agreed} onChange={(e) => setAgreed(e.currentTarget.checked)} />
+            <TextInput label="ACME directory URL" value={directory} onChange={(e) => setDirectory(e.currentTarget.value)} maw={640} />
+            <Checkbox label="I agree to the terms of service of this CA" checked={agreed} onChange={(e) => setAgreed(e.currentTarget.checked)} />
             <ProblemAlert error={begin.error} />
-            <Group><Button disabled={!agreed || !directory.trim()} loading={begin.isPending} onClick={() => begin.mutate()}>Order certificates</Button></Group>
+            <Group><Button disabled={!agreed || !directory.trim()} loading={begin.isPending} onClick={() => begin.mutate()}>Enable ACME</Button></Group>
           </>
         )}
       </Stack>
@@ -167,15 +167,15 @@ function Give() {
   return (
     <Paper withBorder p="md">
       <Stack>
-        <Title order={2} size="h4">Use one of a public or company authority</Title>
-        <Text>It should name every node and each shared name; a wildcard will do. Both files are PEM, the key without a password. It is encrypted and never shown again.</Text>
+        <Title order={2} size="h4">Upload a certificate from a public or company CA</Title>
+        <Text>The certificate should cover every node’s host name and every shared name; wildcards are supported. Both files must be in PEM format, and the key must not have a password. The key is stored encrypted and is never shown again.</Text>
         <ProblemAlert error={give.error} />
-        {give.isSuccess && <Alert color="green" variant="light" role="status" title="All nodes use it within seconds" />}
+        {give.isSuccess && <Alert color="green" variant="light" role="status" title="All nodes will use the certificate within seconds" />}
         <Choose files={first} set={setFirst} label="" />
-        <Text size="sm" c="dimmed">If you have one with an RSA key and one with an ECDSA key, give both: old programs know only one kind.</Text>
+        <Text size="sm" c="dimmed">If you have both an RSA and an ECDSA certificate, upload both, because older clients support only one type.</Text>
         <Choose files={second} set={setSecond} label="Second " />
         <Group>
-          <Button disabled={!first.certificate || !first.key} loading={give.isPending} onClick={() => give.mutate()}>Use it</Button>
+          <Button disabled={!first.certificate || !first.key} loading={give.isPending} onClick={() => give.mutate()}>Install certificate</Button>
         </Group>
       </Stack>
     </Paper>
@@ -187,7 +187,7 @@ function Choose({ files, set, label }: { files: Files; set: (files: Files) => vo
   return (
     <Group>
       <FileButton onChange={(certificate) => set({ ...files, certificate })} inputProps={{ "aria-label": named("Certificate file") }}>
-        {(props) => <Button {...props} variant="default">{files.certificate?.name ?? named("Certificate with its chain")}</Button>}
+        {(props) => <Button {...props} variant="default">{files.certificate?.name ?? named("Certificate chain")}</Button>}
       </FileButton>
       <FileButton onChange={(key) => set({ ...files, key })} inputProps={{ "aria-label": named("Key file") }}>
         {(props) => <Button {...props} variant="default">{files.key?.name ?? named("Private key")}</Button>}

@@ -19,7 +19,7 @@ type Authority = Found["authorities"][number];
 export function ClientCertificatesPage() {
   const found = useQuery({ queryKey: ["client-certificates"], queryFn: () => api("get", "/client-certificates") });
   return (
-    <Page title="Client certificates" about="Mail programs and devices can sign on with a certificate in place of a password.">
+    <Page title="Client certificates" about="Mail clients and devices can sign in with a certificate instead of a password.">
       <Loaded query={found}>
         {(all) => (
           <Stack gap="lg">
@@ -43,8 +43,8 @@ function Asked({ asked }: { asked: boolean }) {
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
-        <Switch label="Ask mail programs for a certificate" checked={asked} disabled={!rights.full || set.isPending} onChange={(e) => set.mutate(e.currentTarget.checked)}
-          description="For IMAP, POP3, sending and the address book. Who has none signs on as before. Browsers are not asked." />
+        <Switch label="Request client certificates" checked={asked} disabled={!rights.full || set.isPending} onChange={(e) => set.mutate(e.currentTarget.checked)}
+          description="Applies to IMAP, POP3, SMTP submission and LDAP, but not to browsers. Clients without a certificate sign in as before." />
         <ProblemAlert error={set.error} />
       </Stack>
     </Paper>
@@ -59,17 +59,17 @@ function Authorities({ all }: { all: Found }) {
   return (
     <Stack gap="xs">
       <Group justify="space-between">
-        <Title order={2} size="h4">Trusted authorities</Title>
-        {rights.full && <Button variant="default" onClick={() => setAdding(true)}>Trust an authority</Button>}
+        <Title order={2} size="h4">Trusted CAs</Title>
+        {rights.full && <Button variant="default" onClick={() => setAdding(true)}>Add a trusted CA</Button>}
       </Group>
-      <Text size="sm" maw={640}>A certificate that one of them made for clients signs on the user whose address or UPN stands in it.</Text>
+      <Text size="sm" maw={640}>A client certificate issued by one of these certificate authorities (CAs) authenticates the user whose email address or UPN it contains.</Text>
       {all.authorities.length === 0 ? (
-        <Empty title="No authority is trusted">Only certificates count that are registered for a user.</Empty>
+        <Empty title="There are no trusted CAs">Only certificates that are registered for a user are accepted.</Empty>
       ) : (
-        <Sortable label="Trusted authorities" rows={all.authorities} rowKey={(one) => one.fingerprint} onOpen={setOpened}
+        <Sortable label="Trusted CAs" rows={all.authorities} rowKey={(one) => one.fingerprint} onOpen={setOpened}
           columns={[
-            { title: "Authority", cell: (one) => one.subject || "Without a name", by: true },
-            { title: "Good until", cell: (one) => <GoodUntil ends={one.ends} />, by: (one) => one.ends },
+            { title: "Subject", cell: (one) => one.subject || "(no name)", by: true },
+            { title: "Valid until", cell: (one) => <GoodUntil ends={one.ends} />, by: (one) => one.ends },
           ]} />
       )}
       {adding && <Trust close={() => setAdding(false)} />}
@@ -81,15 +81,15 @@ function Authorities({ all }: { all: Found }) {
 function AuthorityDialog({ authority, close }: { authority: Authority; close: () => void }) {
   const rights = useRights();
   return (
-    <Editor title={authority.subject || "Without a name"} opened onClose={close}
+    <Editor title={authority.subject || "(no name)"} opened onClose={close}
       extra={rights.full && (
-        <RemoveButton what={authority.subject || "the authority"} onRemoved={close}
-          consequence="Its certificates sign nobody on any more, unless they are registered for a user. Open connections stay."
+        <RemoveButton what={authority.subject || "the CA"} onRemoved={close}
+          consequence="Certificates from this CA will no longer be accepted unless they are registered for a user. Open connections are not closed."
           remove={() => api("delete", "/client-certificates/authorities", { query: { fingerprint: authority.fingerprint } })} />
       )}>
-      <Text>Good until <GoodUntil ends={authority.ends} /></Text>
+      <Text>Valid until <GoodUntil ends={authority.ends} /></Text>
       <div>
-        <Text size="sm" c="dimmed">SHA-256, to compare with what its administrator has</Text>
+        <Text size="sm" c="dimmed">SHA-256 fingerprint (verify it with the CA’s administrator)</Text>
         <Code className="wrap">{authority.fingerprint}</Code>
       </div>
     </Editor>
@@ -108,10 +108,10 @@ function Trust({ close }: { close: () => void }) {
     },
   });
   return (
-    <Editor title="Trust an authority" opened onClose={close} busy={trust.isPending} error={trust.error} save="Trust it"
+    <Editor title="Add a trusted CA" opened onClose={close} busy={trust.isPending} error={trust.error} save="Add"
       onSave={() => (file ? trust.mutate(file) : setMissing(true))}>
-      <Text size="sm">Whoever controls this authority can sign on as anybody, administrators included. Take the one that certifies your users, not one that serves the whole world.</Text>
-      <CertificateFile label="Certificate of the authority" file={file} set={setFile} error={missing && !file ? "Choose the file with the certificate" : undefined} />
+      <Text size="sm">Anyone who controls this CA can sign in as any user, including administrators. Add only the CA that issues your users’ certificates, not a public CA.</Text>
+      <CertificateFile label="CA certificate" file={file} set={setFile} error={missing && !file ? "A certificate file is required" : undefined} />
     </Editor>
   );
 }
@@ -119,21 +119,21 @@ function Trust({ close }: { close: () => void }) {
 function Registered({ all }: { all: Found }) {
   return (
     <Stack gap="xs">
-      <Title order={2} size="h4">Certificates of users</Title>
+      <Title order={2} size="h4">User certificates</Title>
       <Text size="sm" maw={640}>
-        Each is registered for one user and needs no authority. They are added and removed with the user, on the page <Anchor component={Link} to="/users" inherit>Users</Anchor> under <i>Sign-on</i>.
+        Each of these certificates is registered for one user and does not need a trusted CA. To add or remove one, open the user under <Anchor component={Link} to="/users" inherit>Users</Anchor> and select the <i>Sign-in</i> tab.
       </Text>
       {all.registered.length === 0 ? (
-        <Empty title="None is registered" />
+        <Empty title="No certificates are registered" />
       ) : (
-        <Sortable label="Certificates of users" rows={all.registered} rowKey={(one) => one.certificate.id}
+        <Sortable label="User certificates" rows={all.registered} rowKey={(one) => one.certificate.id}
           columns={[
             { title: "User", cell: (one) => one.user_name, by: true },
             { title: "Certificate", cell: (one) => one.certificate.label || one.certificate.subject || "—", by: true },
-            { title: "Good until", cell: (one) => <GoodUntil ends={one.certificate.ends} />, by: (one) => one.certificate.ends },
+            { title: "Valid until", cell: (one) => <GoodUntil ends={one.certificate.ends} />, by: (one) => one.certificate.ends },
           ]} />
       )}
-      {all.total > all.registered.length && <Text size="sm" c="dimmed">These end first; there are {all.total} in all.</Text>}
+      {all.total > all.registered.length && <Text size="sm" c="dimmed">The list shows the certificates that expire first, out of {all.total} in total.</Text>}
     </Stack>
   );
 }

@@ -20,19 +20,19 @@ export function FailuresPage() {
     refetchInterval: 10_000,
   });
   return (
-    <Page title="Failed sign-ons" about="The newest failures on all nodes: why, and what to do about it. Whoever tried is told nothing of this."
+    <Page title="Failed sign-ins" about="The most recent failed sign-ins on all nodes, with their cause and remedy. These details are not shown to the client."
       actions={<><Unlock /><Button component={Link} to="/causes" variant="default">All causes</Button></>}>
-      <TextInput type="search" aria-label="Name" placeholder="Only of this name or principal" maw={420} value={name}
+      <TextInput type="search" aria-label="Name" placeholder="Filter by username or principal" maw={420} value={name}
         onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" />
       <Loaded query={failures}>
         {({ items, silent }) => (
           <>
             {silent.length > 0 && (
-              <Alert color="yellow" variant="light" role="status" title="Some nodes do not answer">
-                What failed there is missing: {silent.join(", ")}
+              <Alert color="yellow" variant="light" role="status" title="Some nodes are not responding">
+                Failed sign-ins on these nodes are not shown: {silent.join(", ")}
               </Alert>
             )}
-            {items.length === 0 ? <Empty title="No sign-on has failed" /> : <Failures failures={items} />}
+            {items.length === 0 ? <Empty title="There are no failed sign-ins" /> : <Failures failures={items} />}
           </>
         )}
       </Loaded>
@@ -50,11 +50,11 @@ function Unlock() {
   if (!rights.full) return null;
   return (
     <>
-      <Button variant="default" onClick={() => setAsking(true)}>End a lock-out</Button>
+      <Button variant="default" onClick={() => setAsking(true)}>Clear a lockout</Button>
       {asking && (
-        <Editor title="End a lock-out" opened onClose={close} busy={unlock.isPending} error={unlock.error} save="End it" onSave={unlock.isSuccess ? undefined : () => unlock.mutate()}>
-          <Text size="sm">After too many failures a user, or everybody behind an address, is refused for some minutes. This ends it at once, on all nodes.</Text>
-          <TextInput label="User or address" description="Such as anna or 192.0.2.7" required value={name} readOnly={unlock.isSuccess} onChange={(e) => setName(e.currentTarget.value)}
+        <Editor title="Clear a lockout" opened onClose={close} busy={unlock.isPending} error={unlock.error} save="Unlock" onSave={unlock.isSuccess ? undefined : () => unlock.mutate()}>
+          <Text size="sm">After too many failed sign-ins, a user or an IP address is locked out for several minutes. Unlocking takes effect immediately on all nodes.</Text>
+          <TextInput label="User or IP address" description="For example, anna or 192.0.2.7" required value={name} readOnly={unlock.isSuccess} onChange={(e) => setName(e.currentTarget.value)}
             error={fieldError(unlock.error, "name")} autoCapitalize="none" spellCheck={false} data-autofocus />
           {unlock.isSuccess && <Alert color="green" variant="light" role="status" title={`${name.trim()} is not locked out`} />}
         </Editor>

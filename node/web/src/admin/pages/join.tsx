@@ -20,18 +20,18 @@ export function JoinPage() {
   const [joining, setJoining] = useState(false);
   const [commands, setCommands] = useState(false);
   return (
-    <Page title="Membership" about="As a member of the company’s Active Directory this cluster takes the tickets of its users and reads its accounts."
+    <Page title="Active Directory join" about="As a member of an Active Directory domain, this cluster synchronises the domain’s accounts and accepts their Kerberos tickets for single sign-on."
       actions={rights.full && (
         <Group>
-          <Button variant="default" onClick={() => setCommands(true)}>Without an administrator’s password</Button>
-          <Button onClick={() => setJoining(true)}>Join a directory</Button>
+          <Button variant="default" onClick={() => setCommands(true)}>Manual setup commands</Button>
+          <Button onClick={() => setJoining(true)}>Join Active Directory</Button>
         </Group>
       )}>
       <Loaded query={members}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="No directory is joined">
-              One form is enough: the domain’s name, and an administrator’s name and password, which are used once and not kept.
+            <Empty title="This cluster has not joined an Active Directory domain">
+              To join, you need the name of the Active Directory domain and an administrator’s credentials, which are used once and not stored. Without them, use the manual setup commands.
             </Empty>
           ) : (
             <>{found.map((member) => <MemberCard key={member.id} member={member} />)}</>
@@ -63,33 +63,33 @@ function MemberCard({ member }: { member: Membership }) {
       <Stack gap="xs">
         <Title order={2} size="h4">{member.domain}</Title>
         <Text>
-          Machine account <Code>{member.account}</Code>, key version {member.key_version}, password of {when(member.password_set)}
-          {member.former_keys.length > 0 && `; tickets with version ${member.former_keys.join(", ")} are still taken`}
+          Computer account <Code>{member.account}</Code>, key version {member.key_version}, password set {when(member.password_set)}
+          {member.former_keys.length > 0 && `; tickets with key version ${member.former_keys.join(", ")} are still accepted`}
         </Text>
         <Text size="sm" c="dimmed" className="wrap">{member.dn}</Text>
-        <Text>Tickets are taken for {member.hosts.join(", ")}.</Text>
+        <Text>Kerberos tickets are accepted for {member.hosts.join(", ")}.</Text>
         {member.missing.length > 0 && (
-          <Alert color="yellow" variant="light" title="Some names are missing in the directory">
-            An administrator of the domain sets them: {member.missing.map((name) => <Code key={name} block className="pre">{`setspn -S ${name} ${member.account.replace("$", "")}`}</Code>)}
+          <Alert color="yellow" variant="light" title="Service principal names (SPNs) are missing in Active Directory">
+            A domain administrator can register them with these commands: {member.missing.map((name) => <Code key={name} block className="pre">{`setspn -S ${name} ${member.account.replace("$", "")}`}</Code>)}
           </Alert>
         )}
         {rotate.data && (
-          <Alert color="green" variant="light" role="status" title="The machine account has a new password">
-            {rotate.data.overlap_until > Date.now() ? `Tickets with the former key are taken until ${when(rotate.data.overlap_until)}.` : "Tickets with the former key are refused."}
+          <Alert color="green" variant="light" role="status" title="The computer account password was changed">
+            {rotate.data.overlap_until > Date.now() ? `Tickets with the previous key are accepted until ${when(rotate.data.overlap_until)}.` : "Tickets with the previous key are rejected."}
           </Alert>
         )}
         {rights.full && (
           <Group>
-            <Button variant="default" onClick={() => { rotate.reset(); setNow(false); setDialog("rotate"); }}>Change its password</Button>
-            <Button variant="default" onClick={() => setDialog("names")}>Set its names</Button>
+            <Button variant="default" onClick={() => { rotate.reset(); setNow(false); setDialog("rotate"); }}>Change account password</Button>
+            <Button variant="default" onClick={() => setDialog("names")}>Register SPNs</Button>
             <Button color="red" variant="light" onClick={() => setDialog("leave")}>Leave</Button>
           </Group>
         )}
-        <Confirm opened={dialog === "rotate"} title={`Change the password of ${member.account}?`} action="Change it" busy={rotate.isPending} error={rotate.error}
+        <Confirm opened={dialog === "rotate"} title={`Change the password of ${member.account}?`} action="Change password" busy={rotate.isPending} error={rotate.error}
           onConfirm={() => rotate.mutate()} onClose={close}>
           <Stack>
-            <Text>The password is generated, and nobody need know it. Computers go on with the tickets that they have until those end.</Text>
-            <Checkbox label="Refuse tickets with former keys at once" description="After a theft of a node or of a backup. Users get new tickets when they sign on to their computers again." checked={now}
+            <Text>The new password is generated automatically, and you do not need to know it. Existing tickets remain valid until they expire.</Text>
+            <Checkbox label="Reject tickets with previous keys immediately" description="Use this if a node or a backup was stolen. Users get new tickets when they next sign in to their computers." checked={now}
               onChange={(e) => setNow(e.currentTarget.checked)} />
           </Stack>
         </Confirm>
@@ -115,16 +115,16 @@ function NamesEditor({ member, close }: { member: Membership; close: () => void 
     },
   });
   return (
-    <Editor title={`Names of ${member.account}`} opened onClose={close} busy={set.isPending} error={set.error} save="Set them" onSave={set.data ? undefined : () => set.mutate()}>
+    <Editor title={`Service principal names of ${member.account}`} opened onClose={close} busy={set.isPending} error={set.error} save="Register" onSave={set.data ? undefined : () => set.mutate()}>
       <Stack>
-        <Text size="sm">Tickets are made for names. Those of the nodes are set in any case.</Text>
-        <Textarea label="Further host names that clients use" description="One in each line" autosize minRows={1} autoCapitalize="none" spellCheck={false} value={names}
+        <Text size="sm">Kerberos needs service principal names (SPNs) for each host name that clients use. The nodes’ host names are always registered.</Text>
+        <Textarea label="Additional host names" description="One per line" autosize minRows={1} autoCapitalize="none" spellCheck={false} value={names}
           error={fieldError(set.error, "names")} onChange={(e) => setNames(e.currentTarget.value)} />
         <TextInput label="Administrator" value={user} autoComplete="off" autoCapitalize="none" spellCheck={false} error={fieldError(set.error, "user")} onChange={(e) => setUser(e.currentTarget.value)} />
-        <PasswordInput label="Password" description="Used once and not kept" autoComplete="off" value={password} error={fieldError(set.error, "password")}
+        <PasswordInput label="Password" description="Used once and not stored" autoComplete="off" value={password} error={fieldError(set.error, "password")}
           onChange={(e) => setPassword(e.currentTarget.value)} />
         {set.data && set.data.notes.length > 0 && (
-          <Alert color="yellow" variant="light" title="Some names are still missing">{set.data.notes.join(", ")}</Alert>
+          <Alert color="yellow" variant="light" title="Some SPNs are still missing">{set.data.notes.join(", ")}</Alert>
         )}
       </Stack>
     </Editor>
@@ -178,43 +178,43 @@ function JoinEditor({ close }: { close: () => void }) {
     return (
       <Editor title="Joined" opened onClose={close} busy={false} error={null}>
         <Alert color="green" variant="light" role="status" title={`${join.data.account} is a member of ${join.data.domain}`}>
-          A test sign-on of {join.data.proven} was accepted. Accounts are being mapped.
+          A test sign-in as {join.data.proven} succeeded. Accounts are being synchronised.
         </Alert>
-        {join.data.trusts.map((text) => <Text key={text} size="sm">Another domain, to be added by itself if its people have mail here: {text}</Text>)}
+        {join.data.trusts.map((text) => <Text key={text} size="sm">Add this Active Directory domain separately if its users need mailboxes on this server: {text}</Text>)}
         {join.data.warnings.map((text) => <Alert key={text} color="yellow" variant="light">{text}</Alert>)}
       </Editor>
     );
   }
   return (
-    <Editor title="Join a directory" opened onClose={close} busy={look.isPending || join.isPending} error={null} save="Join"
+    <Editor title="Join Active Directory" opened onClose={close} busy={look.isPending || join.isPending} error={null} save="Join"
       onSave={() => void go().catch(() => undefined)}>
       <Stack>
-        <TextInput label="Active Directory domain" description="Its DNS name, such as ad.example.com" required autoCapitalize="none" spellCheck={false}
+        <TextInput label="Active Directory domain" description="The DNS name, such as ad.example.com" required autoCapitalize="none" spellCheck={false}
           value={domain} error={fieldError(error, "domain")} onChange={(e) => setDomain(e.currentTarget.value)} />
-        <TextInput label="Administrator" description="Or anybody who may make computers in the container below" required autoCapitalize="none"
+        <TextInput label="Administrator" description="Any user who is allowed to create computer accounts in the container below" required autoCapitalize="none"
           spellCheck={false} autoComplete="off" value={user} error={fieldError(error, "user")} onChange={(e) => setUser(e.currentTarget.value)} />
-        <PasswordInput label="Password" description="Used once and not kept" required autoComplete="off" value={password}
+        <PasswordInput label="Password" description="Used once and not stored" required autoComplete="off" value={password}
           error={fieldError(error, "password")} onChange={(e) => setPassword(e.currentTarget.value)} />
-        <Textarea label="Further host names that clients use" description="Besides those of the nodes, one in each line" autosize minRows={1}
+        <Textarea label="Additional host names" description="Names that clients use in addition to the nodes’ host names, one per line" autosize minRows={1}
           autoCapitalize="none" spellCheck={false} value={names} error={fieldError(error, "names")} onChange={(e) => setNames(e.currentTarget.value)} />
         {domains.length > 1 && (
           <Select label="Mail domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false}
             value={mailDomain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setMailDomain} />
         )}
-        <TextInput label="Name of the machine account" value={computer} error={fieldError(error, "computer")}
+        <TextInput label="Computer account name" value={computer} error={fieldError(error, "computer")}
           onChange={(e) => setComputer(e.currentTarget.value)} />
-        <TextInput label="Container" description="Such as OU=Servers; empty: the domain’s usual one" spellCheck={false} value={ou}
+        <TextInput label="Container" description="For example, OU=Servers. Leave empty to use the default container." spellCheck={false} value={ou}
           error={fieldError(error, "ou")} onChange={(e) => setOu(e.currentTarget.value)} />
-        <Textarea label="Domain controllers" description="One in each line; empty: found by DNS" autosize minRows={1} autoCapitalize="none"
+        <Textarea label="Domain controllers" description="One per line. Leave empty to discover them through DNS." autosize minRows={1} autoCapitalize="none"
           spellCheck={false} value={controllers} onChange={(e) => setControllers(e.currentTarget.value)} />
-        <Switch label="StartTLS on port 389 instead of LDAPS" checked={startTls} onChange={(e) => setStartTls(e.currentTarget.checked)} />
-        <Switch label="Take over an account of that name" checked={replace} onChange={(e) => setReplace(e.currentTarget.checked)} />
+        <Switch label="Use StartTLS on port 389 instead of LDAPS" checked={startTls} onChange={(e) => setStartTls(e.currentTarget.checked)} />
+        <Switch label="Take over an existing computer account with this name" checked={replace} onChange={(e) => setReplace(e.currentTarget.checked)} />
         {shown && (
-          <Alert color="yellow" variant="light" title="The controller’s certificate comes from no known authority">
+          <Alert color="yellow" variant="light" title="The domain controller’s certificate was not issued by a trusted CA">
             <Stack gap="xs">
-              <Text size="sm" className="wrap">Of {shown.subject}, signed by {shown.issuer}. Compare its fingerprint on the controller:</Text>
+              <Text size="sm" className="wrap">Issued to {shown.subject} by {shown.issuer}. Compare this fingerprint with the one on the domain controller:</Text>
               <Code block className="pre">{shown.fingerprint}</Code>
-              <Checkbox label="It is the same; trust it" checked={agreed === shown.fingerprint}
+              <Checkbox label="The fingerprints match: trust this certificate" checked={agreed === shown.fingerprint}
                 onChange={(e) => setAgreed(e.currentTarget.checked ? shown.fingerprint : null)} />
             </Stack>
           </Alert>
@@ -245,11 +245,11 @@ function LeaveEditor({ member, close }: { member: Membership; close: () => void 
     <Editor title={`Leave ${member.domain}`} opened onClose={close} busy={leave.isPending} error={leave.error} save="Leave"
       onSave={leave.data ? undefined : () => leave.mutate()}>
       <Stack>
-        <Text>Tickets are no longer taken. Mapped accounts are disabled and stay, with their mailboxes.</Text>
+        <Text>Kerberos tickets will no longer be accepted, and the synchronised accounts will be disabled. The accounts and their mailboxes are not deleted.</Text>
         <TextInput label="Administrator" value={user} autoComplete="off" onChange={(e) => setUser(e.currentTarget.value)} />
-        <PasswordInput label="Password" description="Empty: the machine account stays in the directory" autoComplete="off" value={password}
+        <PasswordInput label="Password" description="Without a password, the computer account is not deleted from Active Directory." autoComplete="off" value={password}
           onChange={(e) => setPassword(e.currentTarget.value)} />
-        <Switch label="Keep the source, switched off, and its accounts as they are" checked={keep} onChange={(e) => setKeep(e.currentTarget.checked)} />
+        <Switch label="Keep the directory connection (disabled) and leave its accounts unchanged" checked={keep} onChange={(e) => setKeep(e.currentTarget.checked)} />
         {leave.data?.notes.map((note) => <Alert key={note} color="yellow" variant="light">{note}</Alert>)}
       </Stack>
     </Editor>
@@ -263,18 +263,18 @@ function CommandsEditor({ close }: { close: () => void }) {
     mutationFn: () => api("get", "/directories/commands", { query: { domain: domain.trim(), names: lines(names).join(",") } }),
   });
   return (
-    <Editor title="Commands for the domain’s administrator" opened onClose={close} busy={show.isPending} error={show.error} save="Show"
+    <Editor title="Commands for the Active Directory administrator" opened onClose={close} busy={show.isPending} error={show.error} save="Show commands"
       onSave={() => show.mutate()}>
       <Stack>
         <TextInput label="Active Directory domain" required value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
-        <Textarea label="Further host names that clients use" autosize minRows={1} value={names} onChange={(e) => setNames(e.currentTarget.value)} />
+        <Textarea label="Additional host names" autosize minRows={1} value={names} onChange={(e) => setNames(e.currentTarget.value)} />
         {show.data?.map((part) => (
           <Stack key={part.title} gap="xs">
             <Title order={3} size="h5">{part.title}</Title>
             <Code block className="pre">{part.lines.join("\n")}</Code>
           </Stack>
         ))}
-        {show.data && <Text>Upload the keytab that comes out of it on the page Kerberos, and add the directory on the page Directories.</Text>}
+        {show.data && <Text>Upload the resulting keytab under Authentication › Kerberos, then add the directory under Authentication › Directories.</Text>}
       </Stack>
     </Editor>
   );
@@ -288,8 +288,8 @@ function CheckUp() {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} size="h4">Check-up of sign-on</Title>
-          <Button variant="default" loading={doctor.isPending} onClick={() => doctor.mutate()}>Look now</Button>
+          <Title order={2} size="h4">Authentication diagnostics</Title>
+          <Button variant="default" loading={doctor.isPending} onClick={() => doctor.mutate()}>Run checks</Button>
         </Group>
         <ProblemAlert error={doctor.error} />
         {doctor.data && (

@@ -16,7 +16,7 @@ export function KerberosPage() {
     onSuccess: () => queries.invalidateQueries(),
   });
   return (
-    <Page title="Kerberos" about="With a keytab, users of a directory sign on with the ticket of their computer and are not asked for a password."
+    <Page title="Kerberos" about="With a keytab, directory users sign in with their Kerberos ticket and are not asked for a password (single sign-on)."
       actions={rights.full && (
         <FileButton onChange={(file) => file && upload.mutate(file)} inputProps={{ "aria-label": "Keytab file" }}>
           {(props) => <Button {...props} loading={upload.isPending}>Upload a keytab</Button>}
@@ -27,7 +27,7 @@ export function KerberosPage() {
       <Loaded query={keytab}>
         {(found) =>
           found.entries.length === 0 ? (
-            <Empty title="There is no keytab">Tickets cannot be accepted until one is uploaded. Passwords work.</Empty>
+            <Empty title="There is no keytab">Kerberos tickets cannot be accepted until you upload a keytab. Users can still sign in with a password.</Empty>
           ) : (
             <Paper withBorder p="md">
               <Title order={2} size="h4" mb="sm">Keys in use</Title>
@@ -38,11 +38,11 @@ export function KerberosPage() {
       </Loaded>
       <Paper withBorder p="md">
         <Stack gap="xs">
-          <Title order={2} size="h4">How to make one</Title>
+          <Title order={2} size="h4">Creating a keytab</Title>
           <Text>
-            The keytab needs the service names <Code>HTTP</Code>, <Code>imap</Code>, <Code>smtp</Code>, <Code>SMTPSVC</Code>, <Code>pop</Code> and <Code>ldap</Code> of
-            this node’s host name, all of one account that is used for nothing else. On a domain controller, for each name in turn (after the
-            first one with <Code>-setupn -in</Code> and the last file):
+            The keytab must contain the service principals <Code>HTTP</Code>, <Code>imap</Code>, <Code>smtp</Code>, <Code>SMTPSVC</Code>, <Code>pop</Code> and <Code>ldap</Code> for
+            this node’s host name, all mapped to one dedicated account. On a domain controller, run this command for each principal (after the
+            first, add <Code>-setupn -in</Code> followed by the previous output file):
           </Text>
           <Group><Code block className="pre">{`ktpass -princ HTTP/${host}@REALM -mapuser DOMAIN\\posthouse-mail -crypto AES256-SHA1 -ptype KRB5_NT_PRINCIPAL -pass * -out 1.keytab`}</Code></Group>
           <Text size="sm" c="dimmed">The keys never leave the cluster: uploaded files are encrypted, and no page or command shows them again.</Text>

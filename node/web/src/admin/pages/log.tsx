@@ -22,23 +22,23 @@ export function LogPage() {
     void log.refetch();
   };
   return (
-    <Page title="Log" about="The newest lines of all nodes, since each of them started. A syslog server of yours can have them all: see the setting log.syslog.">
+    <Page title="Log" about="The most recent log entries from all nodes since each node started. To send all entries to a syslog server, use the setting log.syslog.">
       <form onSubmit={find}>
         <Group align="flex-end">
-          <Select label="About" placeholder="everything" clearable data={CATEGORIES} value={category} onChange={setCategory} w={160} />
+          <Select label="Category" placeholder="All" clearable data={CATEGORIES} value={category} onChange={setCategory} w={160} />
           <TextInput type="search" label="Contains" value={typed} onChange={(e) => setTyped(e.currentTarget.value)} flex="1 1 14rem" maw={420} />
           <Button type="submit" loading={log.isFetching}>Search</Button>
         </Group>
       </form>
-      {log.data && log.data.silent.length > 0 && <Alert color="yellow" variant="light" title="Not all nodes answer">The lines of {log.data.silent.join(", ")} are missing.</Alert>}
+      {log.data && log.data.silent.length > 0 && <Alert color="yellow" variant="light" title="Some nodes are not responding">Log entries from {log.data.silent.join(", ")} are not shown.</Alert>}
       <Loaded query={log}>
-        {({ items }) => items.length === 0 ? <Empty title="There is no such line" /> : (
+        {({ items }) => items.length === 0 ? <Empty title="No matching log entries" /> : (
           <Listing label="Log" rows={items.map((line, at) => ({ line, at }))} rowKey={({ at }) => at}
             columns={[
-              { title: "When", cell: ({ line }) => when(line.at) },
+              { title: "Time", cell: ({ line }) => when(line.at) },
               { title: "Node", cell: ({ line }) => line.node },
-              { title: "About", cell: ({ line }) => <Badge variant="light" color={COLORS[line.level] ?? "gray"}>{line.category}</Badge> },
-              { title: "Line", cell: ({ line }) => line.text },
+              { title: "Category", cell: ({ line }) => <Badge variant="light" color={COLORS[line.level] ?? "gray"}>{line.category}</Badge> },
+              { title: "Message", cell: ({ line }) => line.text },
             ]} />
         )}
       </Loaded>

@@ -35,21 +35,21 @@ const KINDS: Kind[] = [
   {
     path: "networks",
     title: "Networks",
-    about: "Write @office wherever networks are asked for.",
-    add: "Add a group",
+    about: "Refer to a network group by its name, such as @office, in any field that accepts networks.",
+    add: "Add a network group",
     mark: "@",
-    help: "One in each line: 192.0.2.0/24, a single address, or another group such as @branch",
+    help: "One per line: a network such as 192.0.2.0/24, a single IP address, or another group such as @branch",
     load: async () => (await api("get", "/networks")).items.map(({ networks, ...rest }) => ({ ...rest, parts: networks })),
     save: (name, networks, description) => api("put", "/networks/{name}", { at: { name }, body: { networks, description } }),
     remove: (name) => api("delete", "/networks/{name}", { at: { name } }),
   },
   {
     path: "times",
-    title: "Times",
-    about: "For what is done in some hours only, by the clock of the server.",
-    add: "Add times",
+    title: "Schedules",
+    about: "A schedule limits an action to certain hours or dates, in the server’s local time.",
+    add: "Add a schedule",
     mark: "",
-    help: "One in each line: Mon-Fri 08:00-18:00, weekend, Fri 18:00 - Mon 08:00, or dates such as 2026-12-24 - 2027-01-01",
+    help: "One per line: Mon-Fri 08:00-18:00, weekend, Fri 18:00 - Mon 08:00, or dates such as 2026-12-24 - 2027-01-01",
     load: async () => (await api("get", "/times")).items.map(({ times, ...rest }) => ({ ...rest, parts: times })),
     save: (name, times, description) => api("put", "/times/{name}", { at: { name }, body: { times, description } }),
     remove: (name) => api("delete", "/times/{name}", { at: { name } }),
@@ -58,7 +58,7 @@ const KINDS: Kind[] = [
 
 export function NetworksPage() {
   return (
-    <Page title="Networks and times" about="What several settings need is named here once.">
+    <Page title="Networks and schedules" about="Define network groups and schedules once, then refer to them by name in other settings.">
       {KINDS.map((kind) => <All key={kind.path} kind={kind} />)}
     </Page>
   );
@@ -104,7 +104,7 @@ function NamedEditor({ kind, before, readOnly, close }: { kind: Kind; before?: N
   });
   return (
     <Editor title={before ? kind.mark + before.name : kind.add} opened onClose={close} busy={save.isPending} error={save.error} onSave={readOnly ? undefined : () => save.mutate()}
-      extra={before && !readOnly && <RemoveButton what={kind.mark + before.name} consequence="Only what nothing names can be removed." onRemoved={close} remove={() => kind.remove(before.name)} />}>
+      extra={before && !readOnly && <RemoveButton label="Delete" what={kind.mark + before.name} consequence="A network group or schedule can be deleted only if it is not in use." onRemoved={close} remove={() => kind.remove(before.name)} />}>
       {!before && <TextInput label="Name" description="Letters, digits, - and _" required value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" data-autofocus />}
       <Textarea label={kind.title} description={kind.help} autosize minRows={3} value={parts} readOnly={readOnly}
         error={fieldError(save.error, kind.path)} onChange={(e) => setParts(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />

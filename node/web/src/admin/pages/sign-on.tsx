@@ -8,7 +8,7 @@ import { useSession, useSessionChange } from "../../shared/session";
 import { Brand } from "../parts/shell";
 
 export function SignOnPage() {
-  useDocumentTitle("Sign on – Posthouse");
+  useDocumentTitle("Sign in – Posthouse");
   const session = useSession();
   const change = useSessionChange();
   const navigate = useNavigate();
@@ -19,7 +19,7 @@ export function SignOnPage() {
         <Paper withBorder p="xl" shadow="sm" component="main">
           <Stack>
             <Brand />
-            <Title order={1} size="h3">Sign on</Title>
+            <Title order={1} size="h3">Sign in</Title>
             <SignOnForm tickets done={(who) => { change(who); return navigate({ to: "/" }); }} />
           </Stack>
         </Paper>

@@ -8,16 +8,16 @@ export function SourcePage() {
   return (
     <Container size="sm" py="xl">
       <Stack>
-        <Title order={1} size="h2">Source</Title>
+        <Title order={1} size="h2">Source code</Title>
         <Text>
           Posthouse is free software: you may use, study, share and change it under the GNU Affero General Public License,
           version 3 or later. It comes without any warranty.
         </Text>
         {ADDRESS ? (
-          <Text>The source of the version that runs here: <Anchor href={ADDRESS} rel="noreferrer">{ADDRESS}</Anchor></Text>
+          <Text>Source code of the running version: <Anchor href={ADDRESS} rel="noreferrer">{ADDRESS}</Anchor></Text>
         ) : (
           <Text>
-            Everybody who uses this node over the network is entitled to the source of the version that runs here. Ask the
+            Every user who accesses this node over the network is entitled to the source code of the running version. Ask the
             administrator of this node for it.
           </Text>
         )}

@@ -21,19 +21,19 @@ export function SourcesPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ source?: Source } | null>(null);
   return (
-    <Page title="Directories" about="Active Directory, Open Directory and LDAP directories whose users, groups and contacts appear here and keep their sign-on."
+    <Page title="Directories" about="Users, groups and contacts are synchronised from Active Directory, Open Directory or LDAP. Users sign in with their directory credentials."
       actions={rights.full && <Button onClick={() => setOpened({})}>Add a directory</Button>}>
       <Loaded query={sources}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="No directory is joined">Users can still be made by hand. Join a directory to have its users here by themselves.</Empty>
+            <Empty title="No directory is connected">You can create users manually, or add a directory to synchronise its users automatically.</Empty>
           ) : (
             <Sortable label="Directories" rows={found} rowKey={(source) => source.id} onOpen={(source) => setOpened({ source })}
               columns={[
                 { title: "Name", cell: (source) => source.name, by: true },
                 { title: "Directory", cell: (source) => source.directory_domain, by: true },
                 { title: "Accounts", cell: (source) => source.accounts, by: true },
-                { title: "State", cell: (source) => <SourceState source={source} /> },
+                { title: "Status", cell: (source) => <SourceState source={source} /> },
               ]} />
           )
         }
@@ -44,9 +44,9 @@ export function SourcesPage() {
 }
 
 function SourceState({ source }: { source: Source }) {
-  if (!source.enabled) return <Badge color="gray" variant="light">not read</Badge>;
+  if (!source.enabled) return <Badge color="gray" variant="light">disabled</Badge>;
   if (source.problem) return <Text size="sm" c="red" className="wrap">{source.problem}</Text>;
-  return source.read ? <Badge color="green" variant="light">current</Badge> : <Badge color="yellow" variant="light">first reading</Badge>;
+  return source.read ? <Badge color="green" variant="light">up to date</Badge> : <Badge color="yellow" variant="light">initial sync</Badge>;
 }
 
 function form(source: Source): DirectoryForm {
@@ -110,32 +110,32 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
     <Editor title={before?.name ?? "Add a directory"} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton what={before.name} consequence="Its accounts are disabled and stay, with their mailboxes." onRemoved={close}
+        <RemoveButton what={before.name} consequence="The accounts from this directory will be disabled. The accounts and their mailboxes are not deleted." onRemoved={close}
           remove={() => api("delete", "/sources/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        {before?.problem && <Alert color="red" variant="light" title="The last reading failed">{before.problem}</Alert>}
+        {before?.problem && <Alert color="red" variant="light" title="The last synchronisation failed">{before.problem}</Alert>}
         <DirectoryFields form={directory} set={setDirectory} readOnly={readOnly} error={error} known={!!before}
-          passwordHelp={before?.has_password ? "Leave it empty to keep the stored one." : undefined} />
-        <TextInput label="Name for administrators" value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)}
+          passwordHelp={before?.has_password ? "Leave empty to keep the stored password." : undefined} />
+        <TextInput label="Connection name" value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)}
           placeholder={directory.directory_domain} error={fieldError(error, "name")} />
         {domains.length > 1 && (
           <Select label="Mail domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} disabled={readOnly} allowDeselect={false}
             value={domain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setDomain} />
         )}
-        <NumberInput label="Ask before more than this share of the accounts disappears, in percent" value={threshold} onChange={setThreshold}
+        <NumberInput label="Require confirmation before disabling more than this percentage of accounts" value={threshold} onChange={setThreshold}
           min={0} max={100} readOnly={readOnly} />
-        <Switch label="Read this directory" checked={enabled} disabled={readOnly} onChange={(e) => setEnabled(e.currentTarget.checked)} />
+        <Switch label="Enable synchronisation" checked={enabled} disabled={readOnly} onChange={(e) => setEnabled(e.currentTarget.checked)} />
         {!readOnly && (
           <Group>
             <Button variant="default" onClick={() => test.mutate()} loading={test.isPending}>Test and preview</Button>
-            {before && <Button variant="default" onClick={() => sync.mutate()} loading={sync.isPending}>Read now</Button>}
+            {before && <Button variant="default" onClick={() => sync.mutate()} loading={sync.isPending}>Synchronise now</Button>}
           </Group>
         )}
         <ProblemAlert error={test.error ?? sync.error ?? confirm.error} />
         {report && (
-          <Alert color={report.withheld > 0 ? "yellow" : "green"} variant="light" role="status" title="The directory was read">
-            {report.changed} made or changed, {report.disabled} disabled. {report.notes.join(" ")}
+          <Alert color={report.withheld > 0 ? "yellow" : "green"} variant="light" role="status" title="The directory was synchronised">
+            {report.changed} created or updated, {report.disabled} disabled. {report.notes.join(" ")}
             {report.withheld > 0 && (
               <Button mt="sm" color="red" variant="light" loading={confirm.isPending} onClick={() => confirm.mutate()}>
                 Disable these {report.withheld} accounts
@@ -144,7 +144,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
           </Alert>
         )}
         {test.data && <Preview preview={test.data} />}
-        {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>How it is mapped</Button>}
+        {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>Mapping options</Button>}
         {before && mapping !== undefined && <div hidden={!mapping}><MappingPanel id={before.id} readOnly={readOnly} /></div>}
       </Stack>
     </Editor>

@@ -18,7 +18,7 @@ export function UpdatesPage() {
   const rights = useRights();
   const status = useQuery({ queryKey: ["updates"], queryFn: () => api("get", "/updates"), refetchInterval: 3000 });
   return (
-    <Page title="Updates" about="Appliances are updated one after the other. A release that does not work is taken back by itself, and the nodes after it stay as they are.">
+    <Page title="Updates" about="Appliances are updated one at a time. If a release fails on a node, that node rolls back automatically and the remaining nodes are not updated.">
       <Loaded query={status}>
         {(found) => (
           <Stack gap="lg">
@@ -38,8 +38,8 @@ function Nodes({ status }: { status: Status }) {
     <Listing label="Nodes" rows={status.nodes} rowKey={(node) => String(node.node)}
       columns={[
         { title: "Node", cell: (node) => `${node.node} (${node.host})` },
-        { title: "Runs", cell: (node) => <Group gap={6}>{node.running || "—"}{node.on_trial && <Badge color="yellow" variant="light">on trial</Badge>}</Group> },
-        { title: "State", cell: (node) => [node.work, node.last, node.note].filter(Boolean).map(sentence).join(" ") || "—" },
+        { title: "Version", cell: (node) => <Group gap={6}>{node.running || "—"}{node.on_trial && <Badge color="yellow" variant="light">verifying</Badge>}</Group> },
+        { title: "Status", cell: (node) => [node.work, node.last, node.note].filter(Boolean).map(sentence).join(" ") || "—" },
       ]} />
   );
 }
@@ -57,8 +57,8 @@ function RoundPanel({ round, own, full }: { round: Round; own: number; full: boo
   return (
     <Alert color={color} variant="light" title={title} role="status">
       <Stack gap="xs">
-        <Progress value={(100 * round.done.length) / Math.max(1, all)} color={color} aria-label="Nodes that are done" />
-        <Text size="sm">{round.done.length} of {all} nodes have kept it. {round.note && sentence(round.note)}</Text>
+        <Progress value={(100 * round.done.length) / Math.max(1, all)} color={color} aria-label="Update progress" />
+        <Text size="sm">{round.done.length} of {all} nodes updated successfully. {round.note && sentence(round.note)}</Text>
         <ProblemAlert error={stop.error} />
         {full && round.state === "running" && round.leader === own && (
           <Group><Button size="xs" variant="default" loading={stop.isPending} onClick={() => stop.mutate()}>Stop after this node</Button></Group>
@@ -84,10 +84,10 @@ function WayBack({ status }: { status: Status }) {
   if (!other || status.round?.state === "running") return null;
   return (
     <Group>
-      <Button variant="default" onClick={() => setAsking(true)}>Let this node go back to {other.version}</Button>
-      <Confirm opened={asking} title={`Go back to ${other.version}`} action="Go back" busy={revert.isPending} error={revert.error}
+      <Button variant="default" onClick={() => setAsking(true)}>Roll back this node to {other.version}</Button>
+      <Confirm opened={asking} title={`Roll back to ${other.version}`} action="Roll back" busy={revert.isPending} error={revert.error}
         onConfirm={() => revert.mutate()} onClose={() => setAsking(false)}>
-        <Text>This node starts again, now, with the release that was good before. That works while the newer one has not changed the format of the data; otherwise it does not serve, and its console leads forward again.</Text>
+        <Text>This node restarts immediately with the last working release. If the newer release has changed the data format, the node cannot start its services, and you must return to the newer release from the appliance console.</Text>
       </Confirm>
     </Group>
   );
@@ -124,26 +124,26 @@ function Offer({ status }: { status: Status }) {
       <Stack>
         <Title order={2} size="h4">New release</Title>
         <Group align="flex-end">
-          <FileButton onChange={(file) => file && send.mutate(file)} accept=".update" inputProps={{ "aria-label": "File with the update" }}>
+          <FileButton onChange={(file) => file && send.mutate(file)} accept=".update" inputProps={{ "aria-label": "Update file" }}>
             {(props) => <Button {...props} variant="default" disabled={busy}>Upload a file</Button>}
           </FileButton>
-          <TextInput label="or fetch it from" placeholder="https://" value={url} onChange={(e) => setUrl(e.currentTarget.value)} flex={1} miw={240}
+          <TextInput label="Or download from a URL" placeholder="https://" value={url} onChange={(e) => setUrl(e.currentTarget.value)} flex={1} miw={240}
             error={fieldError(fetch.error, "url")} autoCapitalize="none" spellCheck={false} />
-          <Button variant="default" disabled={busy || url.trim() === ""} loading={fetch.isPending} onClick={() => fetch.mutate()}>Fetch</Button>
+          <Button variant="default" disabled={busy || url.trim() === ""} loading={fetch.isPending} onClick={() => fetch.mutate()}>Download</Button>
         </Group>
-        {send.isPending && <Progress value={percent} aria-label="Uploaded" />}
-        {coming && !send.isPending && <Text size="sm" role="status">{Math.round((offered?.received ?? 0) / PART)} MB have come.</Text>}
+        {send.isPending && <Progress value={percent} aria-label="Upload progress" />}
+        {coming && !send.isPending && <Text size="sm" role="status">{Math.round((offered?.received ?? 0) / PART)} MB received.</Text>}
         {offered?.problem && <Alert color="red" variant="light" role="alert" title={sentence(offered.problem)} />}
         <ProblemAlert error={send.error ?? fetch.error} />
         {offered?.version && (
           <Group>
-            <Text>Release {offered.version} is here, and its signature is good.</Text>
+            <Text>Release {offered.version} is ready to install. Its signature is valid.</Text>
             <Button disabled={busy} onClick={() => setAsking(true)}>Update all nodes</Button>
           </Group>
         )}
         <Confirm opened={asking} title={`Update to ${offered?.version ?? ""}`} action="Update all nodes" busy={begin.isPending} error={begin.error}
           onConfirm={() => begin.mutate()} onClose={() => setAsking(false)}>
-          <Text>Each node starts again, one after the other, this one last. The users of a node go on at others meanwhile; with one node only, mail waits for some minutes.</Text>
+          <Text>The nodes restart one at a time, and this node restarts last. While a node restarts, the other nodes serve its users. With a single node, mail is delayed for a few minutes.</Text>
         </Confirm>
       </Stack>
     </Paper>

@@ -8,7 +8,7 @@ export type DirectoryKind = "active_directory" | "open_directory" | "ldap";
 const KINDS: { value: DirectoryKind; label: string }[] = [
   { value: "active_directory", label: "Active Directory" },
   { value: "open_directory", label: "Open Directory (macOS Server)" },
-  { value: "ldap", label: "Another LDAP directory" },
+  { value: "ldap", label: "Other LDAP directory" },
 ];
 
 /** How a directory is reached, as a form holds it. Used by the set-up and by the page of directories. */
@@ -61,22 +61,22 @@ export function DirectoryFields(props: {
   });
   return (
     <>
-      <Select label="Kind of directory" allowDeselect={false} disabled={readOnly || props.known} value={form.kind} data={KINDS}
+      <Select label="Directory type" allowDeselect={false} disabled={readOnly || props.known} value={form.kind} data={KINDS}
         onChange={(kind) => set({ ...form, kind: (kind ?? "active_directory") as DirectoryKind })} />
-      <TextInput label={ldap ? "Domain of the directory" : "Active Directory domain"} description="Its DNS name, such as ad.example.com" required autoCapitalize="none" spellCheck={false}
+      <TextInput label={ldap ? "Directory domain" : "Active Directory domain"} description="The DNS name, such as ad.example.com" required autoCapitalize="none" spellCheck={false}
         {...text("directory_domain")} />
-      <TextInput label="Account to read with" description={ldap ? "Its distinguished name; it needs no more than to read" : "Such as reader@ad.example.com; it needs no more than to read"} required
+      <TextInput label="Bind account" description={ldap ? "The distinguished name of an account with read access" : "An account with read access, such as reader@ad.example.com"} required
         autoCapitalize="none" spellCheck={false} autoComplete="off" {...text("bind_name")} />
-      <PasswordInput label="Its password" description={props.passwordHelp} autoComplete="new-password" {...text("bind_password")} />
-      <Textarea label="Domain controllers" description="One in each line; empty: found by DNS" autosize minRows={1} autoCapitalize="none"
+      <PasswordInput label="Bind password" description={props.passwordHelp} autoComplete="new-password" {...text("bind_password")} />
+      <Textarea label="Domain controllers" description="One per line. Leave empty to discover them through DNS." autosize minRows={1} autoCapitalize="none"
         spellCheck={false} {...text("controllers")} />
-      <Select label="Protection of the connection" allowDeselect={false} disabled={readOnly} value={form.tls}
+      <Select label="Connection security" allowDeselect={false} disabled={readOnly} value={form.tls}
         data={[{ value: "ldaps", label: "LDAPS (port 636)" }, { value: "start_tls", label: "StartTLS (port 389)" }]}
         onChange={(tls) => set({ ...form, tls: (tls ?? "ldaps") as DirectoryForm["tls"] })} />
-      <Textarea label="Certificate authority" description="PEM text of the authority that issued the controllers’ certificates; empty: those of this system"
+      <Textarea label="CA certificate" description="The CA that issued the domain controllers’ certificates, in PEM format. Leave empty to use the system’s trusted CAs."
         autosize minRows={2} maxRows={8} spellCheck={false} {...text("ca")} />
-      <TextInput label="Where to search" description="Such as OU=Staff,DC=ad,DC=example,DC=com; empty: everywhere" {...text("base")} />
-      <TextInput label="Only users that match" description="LDAP filter; empty: all" spellCheck={false} {...text("user_filter")} />
+      <TextInput label="Search base" description="For example, OU=Staff,DC=ad,DC=example,DC=com. Leave empty to search the whole directory." {...text("base")} />
+      <TextInput label="User filter" description="An LDAP filter. Leave empty to include all users." spellCheck={false} {...text("user_filter")} />
     </>
   );
 }

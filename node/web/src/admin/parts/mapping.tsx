@@ -11,10 +11,10 @@ type View = Schemas["MappingView"];
 type Mapping = Schemas["MappingInput"];
 
 const CHANGES = [
-  { value: "auto", label: "As suits the kind of directory" },
-  { value: "ldap", label: "By LDAP" },
-  { value: "kerberos", label: "At the Kerberos server (kpasswd)" },
-  { value: "never", label: "Not here" },
+  { value: "auto", label: "Automatic (depends on the directory type)" },
+  { value: "ldap", label: "LDAP" },
+  { value: "kerberos", label: "Kerberos (kpasswd)" },
+  { value: "never", label: "Disabled" },
 ];
 
 /** How a source is mapped: attributes by field, filters, branches, and who is chosen; tried on a real entry before it is applied. */
@@ -67,22 +67,22 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
   return (
     <Stack>
       {view.problem && <Alert color="red" variant="light">{view.problem}</Alert>}
-      <Select label="Who is mapped" allowDeselect={false} disabled={readOnly} value={mode} onChange={(value) => setMode(value === "chosen" ? "chosen" : "all")}
-        data={[{ value: "all", label: "Everybody" }, { value: "chosen", label: `Those who were chosen (${(view.mapping.chosen ?? []).length})` }]} />
-      <Select label="Users change their passwords here" description="On their own page, and at the sign-on when it has expired" allowDeselect={false} disabled={readOnly} value={change}
+      <Select label="Entries to map" allowDeselect={false} disabled={readOnly} value={mode} onChange={(value) => setMode(value === "chosen" ? "chosen" : "all")}
+        data={[{ value: "all", label: "All entries" }, { value: "chosen", label: `Selected entries (${(view.mapping.chosen ?? []).length})` }]} />
+      <Select label="Password change method" description="Used when users change their password in their account settings, or at sign-in after it has expired" allowDeselect={false} disabled={readOnly} value={change}
         onChange={(value) => setChange((value ?? "auto") as typeof change)} data={CHANGES} />
-      <NumberInput label="Passwords while it does not answer" description="Hours that the last right password of a user counts; 0: never; empty: as the settings have it for all"
+      <NumberInput label="Password cache lifetime (hours)" description="How long a user’s last valid password is accepted while the directory is unreachable. 0 disables the cache. Leave empty to use the global setting."
         min={0} max={8760} allowDecimal={false} readOnly={readOnly} value={hours} onChange={setHours} />
       {view.classes.length > 0 && (
         <>
-          <Textarea label="Branches" description="Distinguished names, one in each line; empty: below the base" autosize minRows={1} spellCheck={false}
+          <Textarea label="Search bases" description="One distinguished name per line. Leave empty to use the search base above." autosize minRows={1} spellCheck={false}
             readOnly={readOnly} value={bases} onChange={(e) => setBases(e.currentTarget.value)} />
-          <TextInput label="Kerberos realm" description="Empty: the directory’s domain in capitals" readOnly={readOnly} value={realm}
+          <TextInput label="Kerberos realm" description="Leave empty to use the directory domain in upper case." readOnly={readOnly} value={realm}
             onChange={(e) => setRealm(e.currentTarget.value)} />
         </>
       )}
       {view.classes.map((row) => (
-        <Textarea key={row.name} label={`Filter for ${row.name}`} description="Empty: none are mapped" autosize minRows={1} spellCheck={false} readOnly={readOnly}
+        <Textarea key={row.name} label={`Filter for ${row.name}`} description="If the filter is empty, no entries of this type are mapped." autosize minRows={1} spellCheck={false} readOnly={readOnly}
           value={filters[row.name] ?? ""} onChange={(e) => setFilters({ ...filters, [row.name]: e.currentTarget.value })} />
       ))}
       {view.fields.map((field) => (
@@ -92,7 +92,7 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
       ))}
       {!readOnly && (
         <>
-          <TextInput label="Try it on an entry" description="Login name, address, name or distinguished name" spellCheck={false} autoCapitalize="none"
+          <TextInput label="Directory entry to preview or select" description="A username, email address, name or distinguished name" spellCheck={false} autoCapitalize="none"
             value={entry} onChange={(e) => setEntry(e.currentTarget.value)}
             onKeyDown={(e) => {
               if (e.key !== "Enter" || !entry.trim()) return;
@@ -100,9 +100,9 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
               look.mutate();
             }} />
           <Group>
-            <Button variant="default" disabled={!entry.trim()} loading={look.isPending} onClick={() => look.mutate()}>Show what becomes of it</Button>
-            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(false)}>Choose it</Button>
-            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(true)}>Choose it no longer</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={look.isPending} onClick={() => look.mutate()}>Preview entry</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(false)}>Add to selection</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(true)}>Remove from selection</Button>
           </Group>
         </>
       )}
@@ -119,11 +119,11 @@ function Entry({ found }: { found: Schemas["SourceEntryPreview"] }) {
       <Text size="sm" className="wrap">{found.dn}</Text>
       {account && (
         <Text size="sm">
-          {account.kind} {account.name}, shown as “{account.display_name}” {account.mail && `with ${account.mail}`} {account.state}
+          {account.kind} {account.name}, displayed as “{account.display_name}” {account.mail && `with the address ${account.mail}`} {account.state}
         </Text>
       )}
       {found.warnings.map((warning) => <Alert key={warning} color="yellow" variant="light">{warning}</Alert>)}
-      <Table aria-label="Fields of the entry">
+      <Table aria-label="Mapped fields">
         <Table.Tbody>
           {found.fields.filter((field) => field.values.length > 0).map((field) => (
             <Table.Tr key={field.field}>

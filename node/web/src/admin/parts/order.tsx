@@ -15,13 +15,13 @@ function Plan({ plan }: { plan: Outcome }) {
   return (
     <Stack gap="sm">
       {plan.refuses.length > 0 && (
-        <Alert color="red" variant="light" role="alert" title="This is not done">
+        <Alert color="red" variant="light" role="alert" title="This operation is not possible">
           <List size="sm">{plan.refuses.map((text) => <List.Item key={text} className="wrap">{sentence(text)}</List.Item>)}</List>
         </Alert>
       )}
       {plan.steps.length > 0 && (
         <div>
-          <Text fw={600} size="sm">What is done</Text>
+          <Text fw={600} size="sm">Planned steps</Text>
           <List type="ordered" size="sm">{plan.steps.map((text) => <List.Item key={text} className="wrap">{sentence(text)}</List.Item>)}</List>
         </div>
       )}
@@ -66,7 +66,7 @@ export function OrderDialog(props: {
         <Stack>
           {props.children}
           <div aria-live="polite">
-            {plan.isFetching && !plan.data && <Group role="status"><Loader size="sm" /><Text>Working out what that means …</Text></Group>}
+            {plan.isFetching && !plan.data && <Group role="status"><Loader size="sm" /><Text>Planning the operation …</Text></Group>}
             {plan.data && <Plan plan={plan.data} />}
           </div>
           <ProblemAlert error={plan.error ?? done.error} />

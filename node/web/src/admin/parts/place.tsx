@@ -15,10 +15,10 @@ export interface Place {
 }
 
 const KINDS: Record<Location["kind"], [label: string, blank: Location]> = {
-  folder: ["A folder of the node", { kind: "folder", path: "" }],
-  smb: ["A share of Windows or a NAS (SMB)", { kind: "smb", host: "", share: "", path: "", user: "" }],
-  nfs: ["An export of NFS", { kind: "nfs", host: "", export: "", path: "" }],
-  s3: ["A bucket (S3)", { kind: "s3", endpoint: "", region: "", bucket: "", path: "", access_key: "", host_style: false }],
+  folder: ["Local folder", { kind: "folder", path: "" }],
+  smb: ["SMB share (Windows or NAS)", { kind: "smb", host: "", share: "", path: "", user: "" }],
+  nfs: ["NFS export", { kind: "nfs", host: "", export: "", path: "" }],
+  s3: ["S3 bucket", { kind: "s3", endpoint: "", region: "", bucket: "", path: "", access_key: "", host_style: false }],
 };
 
 export const NEW_PLACE: Place = { location: KINDS.folder[1], secret: "" };
@@ -42,7 +42,7 @@ export function PlaceFields(props: { value: Place; onChange: (place: Place) => v
       onChange={(value) => set({ [field]: value === "" ? null : Number(value) })} />
   );
   const password = (label: string) => (
-    <PasswordInput label={label} description={props.hasSecret ? "Empty: as before, unless the place changes" : undefined} value={secret} autoComplete="new-password"
+    <PasswordInput label={label} description={props.hasSecret ? "Leave empty to keep the stored value. Enter it again if you change the location." : undefined} value={secret} autoComplete="new-password"
       error={fieldError(props.error, "secret")} onChange={(e) => change({ secret: e.currentTarget.value })} />
   );
   const tried = trial.data;
@@ -50,42 +50,42 @@ export function PlaceFields(props: { value: Place; onChange: (place: Place) => v
   const lacksSecret = Boolean(props.hasSecret) && secret === "" && (location.kind === "smb" || location.kind === "s3");
   return (
     <Stack gap="sm">
-      <NativeSelect label="Kind of place" value={location.kind} data={Object.entries(KINDS).map(([value, [label]]) => ({ value, label }))}
+      <NativeSelect label="Storage type" value={location.kind} data={Object.entries(KINDS).map(([value, [label]]) => ({ value, label }))}
         onChange={(e) => change({ location: KINDS[e.currentTarget.value as Location["kind"]][1], secret: "" })} />
       {/* the node notes the mount anew for another path */}
-      {location.kind === "folder" && text("path", "Path", "It must be there, and in a cluster the same on every node.", () => ({ mount: null }))}
+      {location.kind === "folder" && text("path", "Path", "The folder must exist. In a cluster, it must be the same folder on every node.", () => ({ mount: null }))}
       {location.kind === "smb" && (
         <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
-          {text("host", "Server")}{number("port", "Port", "445")}{text("share", "Share")}{text("path", "Folder in it")}
-          {text("user", "User", "name, DOMAIN\\name or name@domain")}{password("Password of the share")}
+          {text("host", "Server")}{number("port", "Port", "445")}{text("share", "Share")}{text("path", "Subfolder")}
+          {text("user", "User", "name, DOMAIN\\name or name@domain")}{password("Share password")}
         </SimpleGrid>
       )}
       {location.kind === "nfs" && (
         <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
-          {text("host", "Server")}{text("export", "Exported path")}{text("path", "Folder in it")}{number("port", "Port", "As the server says")}
-          {number("uid", "User number", "65534")}{number("gid", "Group number", "65534")}{number("mount_port", "Port of the mount service", "As the server says")}
+          {text("host", "Server")}{text("export", "Export path")}{text("path", "Subfolder")}{number("port", "Port", "Automatic")}
+          {number("uid", "User ID (UID)", "65534")}{number("gid", "Group ID (GID)", "65534")}{number("mount_port", "Mount service port", "Automatic")}
         </SimpleGrid>
       )}
       {location.kind === "s3" && (
         <>
           <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
-            {text("endpoint", "Address", "https://host, without the bucket")}{text("region", "Region", "Empty: us-east-1")}{text("bucket", "Bucket")}{text("path", "Folder in it")}
+            {text("endpoint", "Endpoint", "https://host, without the bucket")}{text("region", "Region", "Default: us-east-1")}{text("bucket", "Bucket")}{text("path", "Subfolder")}
             {text("access_key", "Access key")}{password("Secret key")}
           </SimpleGrid>
-          {text("fingerprint", "Fingerprint of its certificate", "Only if no known authority vouches for it", (value) => ({ fingerprint: value || null }))}
-          <Checkbox label="The bucket is part of the host name" checked={location.host_style ?? false} onChange={(e) => set({ host_style: e.currentTarget.checked })} />
+          {text("fingerprint", "Certificate fingerprint", "Required only if the certificate was not issued by a trusted CA", (value) => ({ fingerprint: value || null }))}
+          <Checkbox label="Use virtual-hosted-style URLs (bucket in the host name)" checked={location.host_style ?? false} onChange={(e) => set({ host_style: e.currentTarget.checked })} />
         </>
       )}
       {!props.noTrial && (
         <Group>
-          <Button variant="default" disabled={lacksSecret} loading={trial.isPending} onClick={() => trial.mutate()}>Try it</Button>
-          {lacksSecret && <Text size="sm" c="dimmed">To try it, enter the password or secret key again.</Text>}
+          <Button variant="default" disabled={lacksSecret} loading={trial.isPending} onClick={() => trial.mutate()}>Test connection</Button>
+          {lacksSecret && <Text size="sm" c="dimmed">To test the connection, enter the password or secret key again.</Text>}
         </Group>
       )}
       <ProblemAlert error={trial.error} />
       {tried && !tried.problem && (
-        <Alert color="green" variant="light" role="status" title={props.writes ? "This node can write and read there" : "This node can read there"}>
-          {tried.entries === 0 ? "It is empty." : `It has ${tried.entries} files and folders.`}
+        <Alert color="green" variant="light" role="status" title={props.writes ? "This node has read and write access" : "This node has read access"}>
+          {tried.entries === 0 ? "The location is empty." : `The location contains ${tried.entries} files and folders.`}
         </Alert>
       )}
       {tried?.problem && (

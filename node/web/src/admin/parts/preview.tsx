@@ -17,28 +17,28 @@ export function Preview(props: {
   const { preview } = props;
   return (
     <Stack>
-      <Alert color="green" variant="light" role="status" title={`${preview.controller} answered. Nothing was written.`}>
+      <Alert color="green" variant="light" role="status" title={`Connected to ${preview.controller}. Nothing was changed.`}>
         {preview.users} users, {preview.groups} groups and {preview.contacts} contacts would be mapped.
       </Alert>
       {preview.understood.length > 0 && (
-        <Alert variant="light" title="What was understood of their mail">
+        <Alert variant="light" title="Recognised mail attributes">
           <List>{preview.understood.map((one) => <List.Item key={one.what}>{one.count} {one.what}</List.Item>)}</List>
         </Alert>
       )}
       {preview.warnings.length > 0 && (
-        <Alert color="yellow" variant="light" title="What stands out">
+        <Alert color="yellow" variant="light" title="Warnings">
           <List>{preview.warnings.map((warning) => <List.Item key={warning}>{warning}</List.Item>)}</List>
         </Alert>
       )}
       {preview.sample.length > 0 && (
         <>
-          <Text size="sm" c="dimmed">The first {preview.sample.length} of them:</Text>
-          <Listing label="What would be mapped" rows={preview.sample} rowKey={(entry) => `${entry.kind}-${entry.name}`}
+          <Text size="sm" c="dimmed">The first {preview.sample.length} entries:</Text>
+          <Listing label="Entries to map" rows={preview.sample} rowKey={(entry) => `${entry.kind}-${entry.name}`}
             columns={[
               { title: "Name", cell: (entry) => entry.display_name || entry.name },
-              { title: "Kind", cell: (entry) => entry.kind },
+              { title: "Type", cell: (entry) => entry.kind },
               { title: "Address", cell: (entry) => entry.mail || "—" },
-              { title: "State", cell: (entry) => entry.state || "enabled" },
+              { title: "Status", cell: (entry) => entry.state || "enabled" },
             ]} />
         </>
       )}

@@ -26,8 +26,8 @@ export function BackupPage() {
   const dialog = restore && <RestoreDialog id={restore} close={() => setRestore(null)} />;
   if (browsed) {
     return (
-      <Page title="Get something back" about={`From the backups “${browsed.name}”. You see what would happen before anything changes. What you look at is noted in the audit log.`}
-        actions={<Button variant="default" autoFocus onClick={() => setBrowsed(null)}>Back to the plans</Button>}>
+      <Page title="Restore items" about={`Restore from the backup job “${browsed.name}”. A preview is shown before anything changes. Browsing a backup is recorded in the audit log.`}
+        actions={<Button variant="default" autoFocus onClick={() => setBrowsed(null)}>Back to backup jobs</Button>}>
         <Browse plan={browsed.id} onRestore={setRestore} />
         {dialog}
       </Page>
@@ -35,14 +35,14 @@ export function BackupPage() {
   }
   const last = status.data?.last;
   return (
-    <Page title="Backup" about="Users, settings, certificates and the mail of all stores, encrypted. A further node has a copy of everything, too, but it forgets what is deleted."
-      actions={rights.full && <Button onClick={() => setEdited({})}>Add a plan</Button>}>
+    <Page title="Backup" about="Backups are encrypted and contain users, settings, certificates and the mail in all stores. Replication does not replace a backup, because deletions are replicated too."
+      actions={rights.full && <Button onClick={() => setEdited({})}>Add a backup job</Button>}>
       <Loaded query={plans}>
         {({ items }) => (
           <Stack gap="lg">
             {items.length === 0 && status.data && (
-              <Alert color="yellow" variant="light" title={last ? "No backups are made by themselves" : "No backup was taken so far"}>
-                A plan makes one each night. Let it go to another machine, best in another building.
+              <Alert color="yellow" variant="light" title={last ? "No backups are scheduled" : "No backup has been made yet"}>
+                Add a backup job to back up every night. Choose a destination on another machine, preferably in another building.
               </Alert>
             )}
             {items.map((plan) => <PlanCard key={plan.id} plan={plan} onEdit={() => setEdited({ plan })} onBrowse={() => setBrowsed(plan)} />)}

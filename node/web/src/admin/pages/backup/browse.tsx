@@ -33,9 +33,9 @@ export function Browse({ plan, onRestore }: { plan: string; onRestore: (id: stri
     <Loaded query={points}>
       {({ items }) => {
         const point = chosen ?? items[0]?.id;
-        if (point === undefined) return <Empty title="There is no restore point yet">“Back up now” makes one.</Empty>;
+        if (point === undefined) return <Empty title="There is no restore point yet">Click “Back up now” on the backup job to create one.</Empty>;
         const at = { id: plan, point };
-        const label = (one: Schemas["RestorePoint"]) => `${when(one.at)} (${counted(one.messages, "message")}${one.complete ? "" : ", not whole"})`;
+        const label = (one: Schemas["RestorePoint"]) => `${when(one.at)} (${counted(one.messages, "message")}${one.complete ? "" : ", incomplete"})`;
         return (
           <Stack gap="lg">
             <NativeSelect label="Restore point" maw={480} value={String(point)} data={items.map((one) => ({ value: String(one.id), label: label(one) }))}
@@ -82,12 +82,12 @@ function Mailboxes({ at, onOpen, onWish }: { at: At; onOpen: (mailbox: Mailbox) 
         {domains.length > 0 && <Button variant="default" onClick={() => onWish({ title: "all mailboxes of a domain", domains })}>Restore a whole domain</Button>}
       </Group>
       <Loaded query={found}>
-        {({ items, total }) => total === 0 ? <Empty title="No such mailbox in this restore point" /> : (
+        {({ items, total }) => total === 0 ? <Empty title="No matching mailbox in this restore point" /> : (
           <>
             <Listing label="Mailboxes" rows={items} rowKey={(one) => one.id} onOpen={onOpen}
               columns={[
                 { title: "Mailbox", cell: (one) => one.address },
-                { title: "Name", cell: (one) => `${one.name}${one.removed ? " (removed since)" : ""}` },
+                { title: "Name", cell: (one) => `${one.name}${one.removed ? " (deleted)" : ""}` },
                 { title: "Items", cell: (one) => one.messages.toLocaleString() },
                 { title: "Size", cell: (one) => bytes(one.bytes) },
               ]} />
@@ -126,13 +126,13 @@ function InMailbox(props: { at: At; mailbox: Mailbox; folder?: Folder; onFolder:
       </Group>
       {showsItems ? (
         <Loaded query={items}>
-          {(found) => found.total === 0 ? <Empty title="Nothing is found">Try other words, or another restore point.</Empty> : (
+          {(found) => found.total === 0 ? <Empty title="No items were found">Try other search terms or another restore point.</Empty> : (
             <>
               <Listing label="Items" rows={found.items} rowKey={(hit) => `${hit.path} ${hit.item.number}`}
                 columns={[
                   { title: "Subject", cell: title },
                   { title: "From", cell: (hit) => hit.item.from },
-                  { title: "Came", cell: (hit) => when(hit.item.received) },
+                  { title: "Received", cell: (hit) => when(hit.item.received) },
                   folder ? { title: "Size", cell: (hit) => bytes(hit.item.size) } : { title: "Folder", cell: (hit) => hit.folder },
                   { title: "Action", cell: (hit) => button(title(hit), { folder: hit.path, items: [hit.item.number] }) },
                 ]} />
@@ -147,12 +147,12 @@ function InMailbox(props: { at: At; mailbox: Mailbox; folder?: Folder; onFolder:
               <Listing label="Folders" rows={found.items} rowKey={(one) => one.path} onOpen={props.onFolder}
                 columns={[
                   { title: "Folder", cell: (one) => one.name },
-                  { title: "Kind", cell: (one) => KINDS[one.kind] },
+                  { title: "Type", cell: (one) => KINDS[one.kind] },
                   { title: "Items", cell: (one) => one.items.toLocaleString() },
                   { title: "Size", cell: (one) => bytes(one.bytes) },
                   { title: "Action", cell: (one) => button(one.name, { folder: one.path }) },
                 ]} />
-              <Text size="sm" c="dimmed">A folder comes back with those below it.</Text>
+              <Text size="sm" c="dimmed">A folder is restored with its subfolders.</Text>
             </>
           )}
         </Loaded>

@@ -20,9 +20,9 @@ export interface Wish {
 }
 
 export const WAYS: Record<Way, { label: string; description: string }> = {
-  beside: { label: "Beside what is there", description: "Into a folder or calendar “Restored” with the date. Nothing else changes." },
-  missing: { label: "Only what is missing", description: "Each folder gets back what it lacks. Nothing is changed or removed." },
-  replace: { label: "In its place", description: "It becomes as it was, flags too. What was not there at that time goes to the bin." },
+  beside: { label: "Restore to a separate folder", description: "Items are restored to a folder or calendar named “Restored” with the date. Nothing else changes." },
+  missing: { label: "Restore missing items only", description: "Missing items are restored to their original folders. Nothing is changed or deleted." },
+  replace: { label: "Replace current contents", description: "Items and their flags are reverted to the restore point. Items that are not in the restore point are moved to recoverable items." },
 };
 
 export function OrderDialog({ plan, point, wish, close, onMade }: { plan: string; point: number; wish: Wish; close: () => void; onMade: (id: string) => void }) {
@@ -35,20 +35,20 @@ export function OrderDialog({ plan, point, wish, close, onMade }: { plan: string
     onSuccess: ({ id }) => onMade(id),
   });
   return (
-    <Editor title={`Restore ${wish.title}`} opened onClose={close} save="Show what would happen" busy={make.isPending} error={make.error} onSave={() => make.mutate()}>
+    <Editor title={`Restore ${wish.title}`} opened onClose={close} save="Preview" busy={make.isPending} error={make.error} onSave={() => make.mutate()}>
       {wish.domains && <NativeSelect label="Domain" data={wish.domains} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />}
       {mailbox?.removed && (
-        <Alert color="yellow" variant="light" title="This user was removed">
-          Name who gets the mail. To bring the user back, add one of that name under People › Users, name it here, and choose “Only what is missing”.
+        <Alert color="yellow" variant="light" title="This user has been deleted">
+          Select a target mailbox. To restore the user, create a user with the same name under Accounts › Users, select that user here, and choose “Restore missing items only”.
         </Alert>
       )}
-      <Radio.Group label="Where it goes" value={way} onChange={(value) => setWay(value as Way)}>
+      <Radio.Group label="Restore mode" value={way} onChange={(value) => setWay(value as Way)}>
         <Stack gap="sm" mt="xs">
           {Object.entries(WAYS).map(([value, words]) => <Radio key={value} value={value} {...words} />)}
         </Stack>
       </Radio.Group>
       {mailbox && (
-        <People title="Into the mailbox of" add="Somebody else" none={mailbox.removed ? "Nobody yet" : mailbox.address} kinds={["user"]} most={1} people={to} set={setTo} readOnly={false} />
+        <People title="Target mailbox" add="Select another user" none={mailbox.removed ? "None selected" : mailbox.address} kinds={["user"]} most={1} people={to} set={setTo} readOnly={false} />
       )}
     </Editor>
   );

@@ -45,37 +45,37 @@ export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () =>
         <div role="status">
           {progress ? (
             <Stack gap={4}>
-              <Text size="sm">{progress.job === "backup" ? "Backup" : "Rehearsal"}: {progress.step}; {progress.done} of {counted(progress.mailboxes, "mailbox", "mailboxes")}, {bytes(progress.bytes)}</Text>
+              <Text size="sm">{progress.job === "backup" ? "Backup" : "Restore test"}: {progress.step}; {progress.done} of {counted(progress.mailboxes, "mailbox", "mailboxes")}, {bytes(progress.bytes)}</Text>
               <Progress aria-label="Progress" value={(100 * progress.done) / Math.max(progress.mailboxes, 1)} />
             </Stack>
-          ) : plan.asked.length > 0 && <Text size="sm">It begins in a moment.</Text>}
+          ) : plan.asked.length > 0 && <Text size="sm">The job will start shortly.</Text>}
         </div>
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
-          <Fact label="Newest whole restore point">
+          <Fact label="Latest complete restore point">
             {good ? `${when(good.at)}: ${counted(good.mailboxes, "mailbox", "mailboxes")} with ${counted(good.messages, "message")}, ${bytes(good.bytes)}` : "None yet"}
           </Fact>
-          <Fact label="Timetable">
-            {plan.paused ? "Only when somebody asks" : `${days} at ${timetable.time} (${plan.zone})${plan.next ? `; next on ${when(plan.next)}` : ""}`}.
-            Kept: all of {counted(retention.days, "day")}, the last of {counted(retention.weeks, "week")} and of {counted(retention.months, "month")}.
+          <Fact label="Schedule">
+            {plan.paused ? "Manual only" : `${days} at ${timetable.time} (${plan.zone})${plan.next ? `; next run: ${when(plan.next)}` : ""}`}.
+            Retention: all restore points for {counted(retention.days, "day")}, weekly for {counted(retention.weeks, "week")}, monthly for {counted(retention.months, "month")}.
           </Fact>
           <Fact label="Last run">{plan.last ? <Run run={plan.last} /> : "None yet"}</Fact>
-          <Fact label="Last rehearsal">{plan.rehearsal ? <Rehearsal rehearsal={plan.rehearsal} /> : "None yet"}</Fact>
+          <Fact label="Last restore test">{plan.rehearsal ? <Rehearsal rehearsal={plan.rehearsal} /> : "None yet"}</Fact>
         </SimpleGrid>
         {!takingOver && <ProblemAlert error={ask.error} />}
         {rights.full && (
           <Group>
-            <Button onClick={onBrowse}>Get something back</Button>
+            <Button onClick={onBrowse}>Restore items</Button>
             {plan.foreign
               ? <Button variant="default" onClick={() => setTakingOver(true)}>Take over</Button>
               : <Button variant="default" onClick={() => ask.mutate("runs")}>Back up now</Button>}
-            <Button variant="default" onClick={() => ask.mutate("rehearsals")}>Rehearse now</Button>
-            <Button variant="default" onClick={onEdit}>Change</Button>
+            <Button variant="default" onClick={() => ask.mutate("rehearsals")}>Run restore test</Button>
+            <Button variant="default" onClick={onEdit}>Edit</Button>
           </Group>
         )}
       </Stack>
-      <Confirm opened={takingOver} title="Take these backups over?" action="Take over" busy={ask.isPending} error={ask.error}
+      <Confirm opened={takingOver} title="Take over this backup job?" action="Take over" busy={ask.isPending} error={ask.error}
         onConfirm={() => ask.mutate("take-over")} onClose={() => setTakingOver(false)}>
-        From now on this cluster writes to {plan.place}, and the one that did so far makes no more backups there.
+        This cluster will write its backups to {plan.place}. The cluster that used this destination before can no longer back up to it.
       </Confirm>
     </Paper>
   );
@@ -106,11 +106,11 @@ function Run({ run }: { run: Schemas["BackupRun"] }) {
     <>
       {when(run.began)}: {run.error
         ? `failed. ${sentence(run.error)}`
-        : `${bytes(run.sent)} sent and checked in ${seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`}; ${bytes(run.stored)} lie there.`}
+        : `${bytes(run.sent)} uploaded and verified in ${seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`}; ${bytes(run.stored)} stored in total.`}
       <Lines title="Could not be read" lines={run.missed} />
-      <Lines title="Was missing or damaged there" lines={run.damaged} />
-      <Lines title="Older points that lack something" lines={run.lacking.map((point) => `Point ${point}`)} />
-      <Lines title="Old points were not removed" lines={run.untidy ? [sentence(run.untidy)] : []} />
+      <Lines title="Missing or damaged at the destination" lines={run.damaged} />
+      <Lines title="Older restore points with missing data" lines={run.lacking.map((point) => `Restore point ${point}`)} />
+      <Lines title="Old restore points could not be deleted" lines={run.untidy ? [sentence(run.untidy)] : []} />
     </>
   );
 }
@@ -119,9 +119,9 @@ function Rehearsal({ rehearsal }: { rehearsal: Schemas["BackupRehearsal"] }) {
   return (
     <>
       {when(rehearsal.began)}: {rehearsal.passed
-        ? `passed. ${counted(rehearsal.messages, "message")} came back as they were saved.`
+        ? `passed. ${counted(rehearsal.messages, "message")} restored and verified.`
         : `failed. ${sentence(rehearsal.error ?? "")}`}
-      <Lines title="Did not come back" lines={rehearsal.differences} />
+      <Lines title="Not restored correctly" lines={rehearsal.differences} />
       <Lines title="Missing or damaged" lines={rehearsal.damaged} />
     </>
   );

@@ -17,15 +17,15 @@ type Report = Schemas["RestoreReport"];
 type Line = Schemas["RestoreLine"];
 
 const STATES: Record<Restore["state"], string> = {
-  previewing: "The preview is being made",
-  ready: "Nothing has changed yet",
-  running: "It is being restored",
-  done: "Everything is back",
-  incomplete: "Not everything is back",
-  failed: "It failed",
-  cancelled: "It was stopped",
+  previewing: "Preparing the preview",
+  ready: "Ready to restore (nothing has changed yet)",
+  running: "Restore in progress",
+  done: "Restore completed",
+  incomplete: "Restore incomplete",
+  failed: "Restore failed",
+  cancelled: "Restore cancelled",
 };
-const DEEDS: Record<Schemas["RestoreDeed"], string> = { add: "comes back", change: "becomes as it was", remove: "goes to the bin" };
+const DEEDS: Record<Schemas["RestoreDeed"], string> = { add: "Restore", change: "Revert", remove: "Move to recoverable items" };
 const SIZE = 20;
 
 const isOpen = (restore?: Restore) => restore?.state === "previewing" || restore?.state === "running";
@@ -36,15 +36,15 @@ export function Restores({ onOpen }: { onOpen: (id: string) => void }) {
   if (all.isPending || all.data?.items.length === 0) return null;
   return (
     <Stack gap="sm">
-      <Title order={2} size="h4">Restores of the last 30 days</Title>
+      <Title order={2} size="h4">Restores in the last 30 days</Title>
       <Loaded query={all}>
         {({ items }) => (
           <>
             <Listing label="Restores" rows={items.slice((page - 1) * 10, page * 10)} rowKey={(one) => one.id} onOpen={(one) => onOpen(one.id)}
               columns={[
-                { title: "What", cell: (one) => one.what },
-                { title: "Asked", cell: (one) => when(one.asked) },
-                { title: "State", cell: (one) => STATES[one.state] },
+                { title: "Scope", cell: (one) => one.what },
+                { title: "Requested", cell: (one) => when(one.asked) },
+                { title: "Status", cell: (one) => STATES[one.state] },
               ]} />
             {items.length > 10 && <Pages total={items.length} size={10} page={page} onPage={setPage} />}
           </>
@@ -72,18 +72,18 @@ export function RestoreDialog({ id, close }: { id: string; close: () => void }) 
   return (
     <Editor title={restore?.state === "ready" || restore?.state === "previewing" ? "Preview" : "Restore"} opened keep onClose={close} error={act.error}
       save="Restore now" busy={act.isPending} onSave={mayStart ? () => act.mutate("start") : undefined}
-      extra={isOpen(restore) && <Button color="red" variant="light" onClick={() => act.mutate("cancel")}>Stop it</Button>}>
+      extra={isOpen(restore) && <Button color="red" variant="light" onClick={() => act.mutate("cancel")}>Stop restore</Button>}>
       <Loaded query={found}>
         {(restore) => {
           const report = restore.report ?? (restore.state === "running" ? undefined : restore.preview);
           return (
             <>
-              <Text className="wrap">{sentence(`${restore.what} as of ${when(restore.at)}`)} {WAYS[restore.order.way ?? "beside"].label}.</Text>
-              <Text fw={600} role="status">{restore.state === "ready" && !hasWork ? "There is nothing to bring back" : STATES[restore.state]}</Text>
+              <Text className="wrap">{sentence(`${restore.what} as of ${when(restore.at)}`)} Mode: {WAYS[restore.order.way ?? "beside"].label}.</Text>
+              <Text fw={600} role="status">{restore.state === "ready" && !hasWork ? "There is nothing to restore" : STATES[restore.state]}</Text>
               {isOpen(restore) && <Progress aria-label="Progress" animated value={share(restore)} />}
               {report && <Outcome report={report} isPreview={!restore.report} />}
               {restore.state === "ready" && restore.preview && hasWork && <Lines id={id} preview={restore.preview} />}
-              {restore.state === "running" && <Text size="sm" c="dimmed">It goes on when you close this, and when a node fails.</Text>}
+              {restore.state === "running" && <Text size="sm" c="dimmed">The restore continues if you close this dialog or if a node fails.</Text>}
             </>
           );
         }}
@@ -101,19 +101,19 @@ function share({ state, preview, report }: Restore): number {
 
 function Outcome({ report, isPreview }: { report: Report; isPreview: boolean }) {
   const { added, changed, removed, same } = report.counts;
-  const [come, become, go] = isPreview ? ["to bring back", "to change", "for the bin"] : ["brought back", "changed", "put into the bin"];
+  const [come, become, go] = isPreview ? ["to restore", "to revert", "to move to recoverable items"] : ["restored", "reverted", "moved to recoverable items"];
   return (
     <>
       <Text>
-        {counted(added, "item")} {come} ({bytes(report.counts.bytes)}), {changed.toLocaleString()} {become}, {removed.toLocaleString()} {go}, {same.toLocaleString()} left as they are.
+        {counted(added, "item")} {come} ({bytes(report.counts.bytes)}), {changed.toLocaleString()} {become}, {removed.toLocaleString()} {go}, {same.toLocaleString()} unchanged.
       </Text>
       {report.error && <Alert color="red" variant="light" title={sentence(report.error)} />}
-      {report.waiting && <Alert color="yellow" variant="light" title="It waits, and is tried again by itself">{sentence(report.waiting)}</Alert>}
+      {report.waiting && <Alert color="yellow" variant="light" title="The restore is waiting and will be retried automatically">{sentence(report.waiting)}</Alert>}
       {report.problems.length > 0 && (
-        <Alert color="yellow" variant="light" title={isPreview ? "This would not come back" : "This did not come back"}>
+        <Alert color="yellow" variant="light" title={isPreview ? "These items cannot be restored" : "These items were not restored"}>
           <List size="sm">
             {report.problems.map((problem) => <List.Item key={problem} className="wrap">{problem}</List.Item>)}
-            {report.more_problems > 0 && <List.Item>And {report.more_problems.toLocaleString()} more: System › Log has them.</List.Item>}
+            {report.more_problems > 0 && <List.Item>And {report.more_problems.toLocaleString()} more. See System › Log.</List.Item>}
           </List>
         </Alert>
       )}
@@ -126,16 +126,16 @@ function Lines({ id, preview }: { id: string; preview: Report }) {
   if (line) return <Changes id={id} line={line} back={() => setLine(undefined)} />;
   return (
     <>
-      <Listing label="Folders that change" rows={preview.lines} rowKey={(one) => `${one.mailbox} ${one.path}`} onOpen={setLine}
+      <Listing label="Affected folders" rows={preview.lines} rowKey={(one) => `${one.mailbox} ${one.path}`} onOpen={setLine}
         columns={[
           { title: "Folder", cell: (one) => (preview.mailboxes > 1 ? `${one.address} › ${one.name}` : one.name) },
-          { title: "Back", cell: (one) => one.counts.added.toLocaleString() },
-          { title: "Changed", cell: (one) => one.counts.changed.toLocaleString() },
-          { title: "To the bin", cell: (one) => one.counts.removed.toLocaleString() },
+          { title: "To restore", cell: (one) => one.counts.added.toLocaleString() },
+          { title: "To revert", cell: (one) => one.counts.changed.toLocaleString() },
+          { title: "To recoverable items", cell: (one) => one.counts.removed.toLocaleString() },
         ]} />
       <Text size="sm" c="dimmed">
-        {preview.more_lines > 0 && "More folders change than are listed; the preview of one mailbox shows its own. "}
-        Open a folder to see each item. What comes or changes after this preview is left alone.
+        {preview.more_lines > 0 && "Not all affected folders are listed. Preview a single mailbox to see its folders. "}
+        Open a folder to see each item. Items that arrive or change after this preview are not affected.
       </Text>
     </>
   );
@@ -155,11 +155,11 @@ function Changes({ id, line, back }: { id: string; line: Line; back: () => void 
       <Loaded query={found}>
         {({ items, total }) => (
           <>
-            <Listing label="Items that change" rows={items} rowKey={(one) => `${one.deed} ${one.item.number}`}
+            <Listing label="Affected items" rows={items} rowKey={(one) => `${one.deed} ${one.item.number}`}
               columns={[
                 { title: "Subject", cell: (one) => one.item.subject || "(no subject)" },
                 { title: "From", cell: (one) => one.item.from },
-                { title: "It", cell: (one) => DEEDS[one.deed] },
+                { title: "Action", cell: (one) => DEEDS[one.deed] },
               ]} />
             <Pages total={total} size={SIZE} page={page} onPage={setPage} />
           </>

@@ -7,7 +7,7 @@ import { bytes, when } from "../../../shared/format";
 import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
 
 export function Last({ last }: { last: Schemas["LastBackup"] }) {
-  return <Text>The last one was taken on {when(last.at)}: {last.mailboxes} mailboxes with {last.messages} messages, {bytes(last.bytes)}.</Text>;
+  return <Text>The last backup was made on {when(last.at)}: {last.mailboxes} mailboxes with {last.messages} messages, {bytes(last.bytes)}.</Text>;
 }
 
 /** The browser saves the file while the node makes it: of the domain as it is, or of a restore point. */
@@ -31,15 +31,15 @@ export function Take({ of, last }: { of?: { plan: string; point: number }; last?
     <Paper withBorder p="md">
       <form onSubmit={submit} noValidate>
         <Stack>
-          <Title order={2} size="h4">{of ? "This point in one file" : "The whole domain in one file"}</Title>
+          <Title order={2} size="h4">{of ? "Download this restore point as a file" : "Full backup to a file"}</Title>
           {last && <Last last={last} />}
-          <Text size="sm">Everybody can go on working. To restore it, choose “A node restored from a backup” in the set-up of a blank node.</Text>
-          <PasswordInput label="Passphrase" description="At least 12 characters. It is kept nowhere: without it the backup is worth nothing." value={passphrase}
+          <Text size="sm">Users can continue working during the download. To restore the file, select “Restore from a backup” in the setup wizard of a new node.</Text>
+          <PasswordInput label="Passphrase" description="At least 12 characters. The passphrase is not stored, and the backup cannot be restored without it." value={passphrase}
             onChange={(e) => setPassphrase(e.currentTarget.value)} error={fieldError(take.error, "passphrase")} autoComplete="new-password" maw={420} />
-          <PasswordInput label="Passphrase again" value={again} onChange={(e) => setAgain(e.currentTarget.value)}
-            error={differs ? "Not the same as above" : undefined} autoComplete="new-password" maw={420} />
+          <PasswordInput label="Confirm passphrase" value={again} onChange={(e) => setAgain(e.currentTarget.value)}
+            error={differs ? "Does not match the passphrase above" : undefined} autoComplete="new-password" maw={420} />
           <ProblemAlert error={take.error} />
-          {take.isSuccess && <Text role="status">Your browser saves the file. It is whole when the browser says so.</Text>}
+          {take.isSuccess && <Text role="status">The download has started. The backup is complete when your browser finishes the download.</Text>}
           <Group><Button type="submit" disabled={passphrase === "" || again !== passphrase} loading={take.isPending}>Download a backup</Button></Group>
         </Stack>
       </form>

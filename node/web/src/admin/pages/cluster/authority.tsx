@@ -12,28 +12,28 @@ export function AuthorityPanel({ cluster }: { cluster: Cluster }) {
   return (
     <Paper withBorder p="md">
       <Stack>
-        <Text>Nodes prove who they are by certificates of an authority that only this cluster has. It has nothing to do with the certificate that mail programs see.</Text>
+        <Text>Nodes authenticate each other with certificates from the cluster’s private certificate authority (CA). This CA is unrelated to the TLS certificate that mail clients see.</Text>
         <div>
-          <Text size="sm" c="dimmed">SHA-256 of the authority{authority.days !== null && authority.days !== undefined && `, ${authority.days} days left`}</Text>
+          <Text size="sm" c="dimmed">SHA-256 fingerprint of the CA{authority.days !== null && authority.days !== undefined && `, ${authority.days} days left`}</Text>
           <Code block className="pre">{authority.fingerprint || "—"}</Code>
         </div>
         {rotating && (
           <div>
-            <Text size="sm" c="dimmed">It is being replaced by</Text>
+            <Text size="sm" c="dimmed">Fingerprint of the new CA</Text>
             <Code block className="pre">{authority.next_fingerprint}</Code>
             {authority.waiting_for.length > 0 ? (
               <>
-                <Text size="sm" mt="xs">Still without a certificate of the new one:</Text>
+                <Text size="sm" mt="xs">These nodes do not have a certificate from the new CA yet:</Text>
                 <List size="sm">{authority.waiting_for.map((id) => <List.Item key={id}>{nodeName(cluster, id)}</List.Item>)}</List>
               </>
-            ) : <Text size="sm" mt="xs">All nodes have a certificate of the new one.</Text>}
+            ) : <Text size="sm" mt="xs">All nodes have a certificate from the new CA.</Text>}
           </div>
         )}
         {rights.full && (
           <Group>
             {rotating
-              ? <OrderButton label="Stop trusting the old one" title="Finish the replacement" order={{ kind: "rotate_authority", finish: true }} />
-              : <OrderButton label="Replace the authority" title="Replace the authority" order={{ kind: "rotate_authority", finish: false }} />}
+              ? <OrderButton label="Stop trusting the old CA" title="Finish the CA rotation" order={{ kind: "rotate_authority", finish: true }} />
+              : <OrderButton label="Rotate the CA" title="Rotate the cluster CA" order={{ kind: "rotate_authority", finish: false }} />}
           </Group>
         )}
       </Stack>

@@ -27,7 +27,7 @@ export function ClusterPage() {
   const rights = useRights();
   const [inviting, setInviting] = useState(false);
   return (
-    <Page title="Cluster" about="The nodes that keep this domain, where mailboxes are, and what would happen if a node were lost."
+    <Page title="Cluster" about="The nodes of this cluster, the stores that hold the mailboxes, and the impact of losing a node."
       actions={rights.full && <Button onClick={() => setInviting(true)}>Invite a node</Button>}>
       <Loaded query={cluster}>{(it) => <ClusterView cluster={it} />}</Loaded>
       {inviting && <InviteDialog close={() => setInviting(false)} />}
@@ -51,7 +51,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
           <Tabs.Tab value="stores">Stores</Tabs.Tab>
           <Tabs.Tab value="reach">Reachability</Tabs.Tab>
           <Tabs.Tab value="moves" rightSection={waiting > 0 && <Badge size="sm" circle>{waiting}</Badge>}>Moves</Tabs.Tab>
-          <Tabs.Tab value="invites">Invites</Tabs.Tab>
+          <Tabs.Tab value="invites">Invitations</Tabs.Tab>
           <Tabs.Tab value="authority">Certificates</Tabs.Tab>
         </Tabs.List>
         <Tabs.Panel value="nodes" pt="md"><Stack><Nodes cluster={cluster} /><LossTable cluster={cluster} /></Stack></Tabs.Panel>
@@ -63,7 +63,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
       </Tabs>
       {cluster.planned.length > 0 && (
         <Paper withBorder p="md">
-          <Title order={2} size="h4" mb="xs">What comes next by itself</Title>
+          <Title order={2} size="h4" mb="xs">Planned automatic actions</Title>
           <List size="sm">
             {cluster.planned.map((one) => <List.Item key={one.action} className="wrap">{sentence(one.action)} <Text span size="sm" c="dimmed">{sentence(one.reason)}</Text></List.Item>)}
           </List>
@@ -75,7 +75,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
 
 /** A node as it is called in texts. */
 export function nodeName(cluster: Cluster, id: number | null | undefined): string {
-  if (id === null || id === undefined) return "nobody";
+  if (id === null || id === undefined) return "none";
   const host = cluster.nodes.find((node) => node.id === id)?.host;
   return host ? `${id} (${host.split(".")[0]})` : String(id);
 }
@@ -86,12 +86,12 @@ function Summary({ cluster }: { cluster: Cluster }) {
   const facts: [string, string, string?][] = [
     ["Cluster", cluster.name],
     ["This node", nodeName(cluster, cluster.this_node)],
-    ["Directory led by", nodeName(cluster, group.leader)],
-    ["Majority", group.quorum ? "answers" : "does not answer", group.quorum ? undefined : "red"],
+    ["Configuration leader", nodeName(cluster, group.leader)],
+    ["Quorum", group.quorum ? "OK" : "lost", group.quorum ? undefined : "red"],
     ["Voters", group.voters.join(", ") || "—"],
-    ["Level", String(group.level)],
+    ["Feature level", String(group.level)],
     ["Sites", [...sites].join(", ") || "—"],
-    ["Settings", cluster.settings_writable ? "can be changed" : "read-only", cluster.settings_writable ? undefined : "red"],
+    ["Settings", cluster.settings_writable ? "writable" : "read-only", cluster.settings_writable ? undefined : "red"],
   ];
   return (
     <Paper withBorder p="md">

@@ -51,14 +51,14 @@ export function InviteDialog({ close }: { close: () => void }) {
       ) : (
         <form onSubmit={submit}>
           <Stack>
-            <Text>Makes a code with which one new node can join this cluster. Give it only to whom you would give the disk of a server.</Text>
-            <TextInput label="Host name of the new node" description="With a name, only a node of this name may use the code." placeholder="any" value={host}
+            <Text>An invitation code allows one new node to join this cluster. Keep the code secret: it gives the same access to your data as a server’s disk.</Text>
+            <TextInput label="Host name of the new node" description="If you enter a host name, only a node with that name can use the code." placeholder="Any" value={host}
               onChange={(e) => setHost(e.currentTarget.value)} error={fieldError(make.error, "host")} autoCapitalize="none" spellCheck={false} />
-            <Select label="Good for" data={LIFETIMES} value={minutes} allowDeselect={false} onChange={(value) => setMinutes(value ?? "60")} />
+            <Select label="Valid for" data={LIFETIMES} value={minutes} allowDeselect={false} onChange={(value) => setMinutes(value ?? "60")} />
             <ProblemAlert error={make.error} />
             <Group justify="flex-end">
               <Button variant="default" onClick={close}>Cancel</Button>
-              <Button type="submit" loading={make.isPending}>Make the code</Button>
+              <Button type="submit" loading={make.isPending}>Create invitation</Button>
             </Group>
           </Stack>
         </form>
@@ -79,9 +79,9 @@ export function InviteShown({ invite, lifetime }: { invite: Invite; lifetime?: n
   const command = `posthouse join ${invite.code}`;
   return (
     <Stack>
-      <Alert color="yellow" variant="light" title="Shown only now">Whoever has this code can join one node.</Alert>
+      <Alert color="yellow" variant="light" title="This code is shown only once">Anyone who has the code can add one node to the cluster.</Alert>
       <Group align="flex-start" wrap="wrap">
-        <Paper p="xs" bg="white"><QRCodeSVG value={invite.code} size={208} level="M" title="The code as a picture" /></Paper>
+        <Paper p="xs" bg="white"><QRCodeSVG value={invite.code} size={208} level="M" title="QR code" /></Paper>
         <Stack gap="xs" flex={1} miw={240}>
           <Text fw={600} size="sm">Code</Text>
           <Code block className="pre" aria-label="Code">{invite.code}</Code>
@@ -90,20 +90,20 @@ export function InviteShown({ invite, lifetime }: { invite: Invite; lifetime?: n
               {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy}>{copied ? "Copied" : "Copy the code"}</Button>}
             </CopyButton>
             {left > 0
-              ? <Text size="sm" role="timer" className="number">Good for {remaining(left)}</Text>
-              : <Text size="sm" c="red" role="timer">Its time is over</Text>}
+              ? <Text size="sm" role="timer" className="number">Expires in {remaining(left)}</Text>
+              : <Text size="sm" c="red" role="timer">Expired</Text>}
           </Group>
         </Stack>
       </Group>
-      <Text size="sm">On the new node: choose “A further node of a cluster” in its set-up page, or type in its terminal</Text>
+      <Text size="sm">On the new node, select “Join an existing cluster” in the setup wizard, or run this command:</Text>
       <Code block className="pre">{command}</Code>
-      <Text size="sm" c="dimmed">It has to reach one of: {invite.addresses.join(", ")}</Text>
+      <Text size="sm" c="dimmed">The new node must be able to reach one of these addresses: {invite.addresses.join(", ")}</Text>
     </Stack>
   );
 }
 
 const STATES: Record<Known["state"], [string, string]> = {
-  open: ["can be used", "blue"],
+  open: ["valid", "blue"],
   used: ["used", "green"],
   expired: ["expired", "gray"],
   revoked: ["revoked", "gray"],
@@ -124,11 +124,11 @@ function Admit({ invite, node, allowed }: { invite: string; node: Schemas["Waiti
     <>
       <Group gap="xs">
         <Text size="sm">{node.host} at {node.from}</Text>
-        {allowed && <Button size="xs" onClick={() => { admit.reset(); setAsking(true); }}>Let in</Button>}
+        {allowed && <Button size="xs" onClick={() => { admit.reset(); setAsking(true); }}>Approve</Button>}
       </Group>
-      <Confirm opened={asking} title={`Let ${node.host} in?`} action="Let in" busy={admit.isPending} error={admit.error}
+      <Confirm opened={asking} title={`Allow ${node.host} to join?`} action="Approve" busy={admit.isPending} error={admit.error}
         onConfirm={() => admit.mutate()} onClose={() => setAsking(false)}>
-        <Text>The new node must show the same fingerprint. If it shows another one, somebody else has the code: revoke it.</Text>
+        <Text>The new node must show the same fingerprint. If the fingerprints differ, the code has been compromised: revoke the invitation.</Text>
         <Code block className="pre" aria-label="Fingerprint">{node.fingerprint}</Code>
       </Confirm>
     </>
@@ -141,21 +141,21 @@ export function Invites() {
   return (
     <Loaded query={invites}>
       {(found) => found.length === 0 ? (
-        <Empty title="There are no invites">“Invite a node” makes one.</Empty>
+        <Empty title="There are no invitations">Click “Invite a node” to create one.</Empty>
       ) : (
-        <Listing label="Invites" rows={found} rowKey={(one) => one.id}
+        <Listing label="Invitations" rows={found} rowKey={(one) => one.id}
           columns={[
-            { title: "For", cell: (one) => one.host || "any node" },
-            { title: "State", cell: (one) => (
+            { title: "Host name", cell: (one) => one.host || "any node" },
+            { title: "Status", cell: (one) => (
               <Badge color={STATES[one.state][1]} variant="light">
                 {one.state === "used" && one.node ? `node ${one.node} joined` : STATES[one.state][0]}
               </Badge>
             ) },
-            { title: "Waits to be let in", cell: (one) => one.waiting ? <Admit invite={one.id} node={one.waiting} allowed={rights.full} /> : null },
-            { title: "Made", cell: (one) => when(one.created) },
-            { title: "Good until", cell: (one) => when(one.expires) },
+            { title: "Awaiting approval", cell: (one) => one.waiting ? <Admit invite={one.id} node={one.waiting} allowed={rights.full} /> : null },
+            { title: "Created", cell: (one) => when(one.created) },
+            { title: "Valid until", cell: (one) => when(one.expires) },
             { title: "", cell: (one) => rights.full && one.state === "open" ? (
-              <RemoveButton label="Revoke" what={one.host ? `the invite for ${one.host}` : "the invite"} consequence="Its code is worthless then." onRemoved={() => undefined}
+              <RemoveButton label="Revoke" what={one.host ? `the invitation for ${one.host}` : "the invitation"} consequence="The invitation code will no longer be accepted." onRemoved={() => undefined}
                 remove={() => api("delete", "/cluster/invites/{id}", { at: { id: one.id } })} />
             ) : null },
           ]} />

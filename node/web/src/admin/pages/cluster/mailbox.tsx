@@ -38,14 +38,14 @@ function Place({ user, cluster, at }: { user: Schemas["UserView"]; cluster: Clus
   const move = cluster.moves.find((one) => one.account === user.id);
   return (
     <Stack>
-      <div><Text size="sm" c="dimmed">The mailbox is in</Text><Text>{described(at)}</Text></div>
+      <div><Text size="sm" c="dimmed">Mailbox location</Text><Text>{described(at)}</Text></div>
       {move ? (
-        <Text role="status">It is being moved to store {move.to}: {move.messages_done.toLocaleString()} of {move.messages.toLocaleString()} messages. The queue of moves is on the cluster page.</Text>
+        <Text role="status">The mailbox is being moved to store {move.to}: {move.messages_done.toLocaleString()} of {move.messages.toLocaleString()} messages. All moves are listed under System › Cluster.</Text>
       ) : others.length === 0 ? (
-        <Text size="sm" c="dimmed">There is no other store. Each further node of the cluster brings one.</Text>
+        <Text size="sm" c="dimmed">There is no other store. Each node that joins the cluster adds one.</Text>
       ) : (
         <Group align="flex-end">
-          <Select label="Move it to" placeholder="Store" data={others} value={to} onChange={setTo} clearable miw={260} />
+          <Select label="Target store" placeholder="Store" data={others} value={to} onChange={setTo} clearable miw={260} />
           <Button variant="default" disabled={!to} onClick={() => setAsking(true)}>Move the mailbox</Button>
         </Group>
       )}

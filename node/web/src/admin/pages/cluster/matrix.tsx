@@ -6,7 +6,7 @@ import { type Cluster, nodeName } from "./cluster";
 
 /** A round trip as people read it. */
 export function roundTrip(microseconds: number | null | undefined): string {
-  if (microseconds === null || microseconds === undefined) return "reached";
+  if (microseconds === null || microseconds === undefined) return "reachable";
   const milliseconds = microseconds / 1000;
   return milliseconds < 10 ? `${milliseconds.toFixed(1)} ms` : `${Math.round(milliseconds)} ms`;
 }
@@ -14,19 +14,19 @@ export function roundTrip(microseconds: number | null | undefined): string {
 /** Who reaches whom: rows ask, columns answer. */
 export function MatrixTable({ cluster }: { cluster: Cluster }) {
   const members = cluster.nodes.filter((node) => node.state !== "removed");
-  if (members.length < 2) return <Empty title="This node is alone">With a second node this shows who reaches whom, and how fast.</Empty>;
+  if (members.length < 2) return <Empty title="The cluster has only one node">With two or more nodes, this tab shows the connectivity and latency between them.</Empty>;
   const cell = (from: number, to: number) => {
     if (from === to) return <Text c="dimmed" size="sm">—</Text>;
     const link = cluster.matrix.find((one) => one.from === from && one.to === to);
-    if (!link) return <Text c="dimmed" size="sm">not known</Text>;
-    if (!link.reachable) return <Text c="red" fw={600} size="sm" title={link.problem}>cut</Text>;
+    if (!link) return <Text c="dimmed" size="sm">unknown</Text>;
+    if (!link.reachable) return <Text c="red" fw={600} size="sm" title={link.problem}>unreachable</Text>;
     return <Text size="sm" className="number">{roundTrip(link.round_trip_us)}</Text>;
   };
   return (
     <Paper withBorder p="md">
-      <Text size="sm" c="dimmed" mb="sm">How long a question takes there and back. Rows ask, columns answer.</Text>
+      <Text size="sm" c="dimmed" mb="sm">The round-trip time from the node in each row to the node in each column.</Text>
       <Table.ScrollContainer minWidth={360}>
-        <Table aria-label="Who reaches whom">
+        <Table aria-label="Round-trip times">
           <Table.Thead>
             <Table.Tr><Table.Th />{members.map((node) => <Table.Th key={node.id} scope="col">{nodeName(cluster, node.id)}</Table.Th>)}</Table.Tr>
           </Table.Thead>
@@ -50,7 +50,7 @@ export function LossTable({ cluster }: { cluster: Cluster }) {
   if (members.length === 0) return null;
   return (
     <Paper withBorder p="md">
-      <Title order={2} size="h4" mb="xs">If a node were lost at this moment</Title>
+      <Title order={2} size="h4" mb="xs">If a node were lost now</Title>
       <Table aria-label="If a node were lost">
         <Table.Tbody>
           {members.map((node) => (

@@ -13,11 +13,11 @@ import { Sortable } from "../../parts/sortable";
 type Move = Schemas["MoveView"];
 
 const STATES: Record<Move["state"], [string, string]> = {
-  waiting: ["waits", "gray"],
-  copying: ["copies", "blue"],
-  switching: ["switches", "blue"],
-  done: ["done", "green"],
-  cancelling: ["is being stopped", "yellow"],
+  waiting: ["queued", "gray"],
+  copying: ["copying", "blue"],
+  switching: ["switching", "blue"],
+  done: ["completed", "green"],
+  cancelling: ["cancelling", "yellow"],
   cancelled: ["cancelled", "gray"],
   failed: ["failed", "red"],
 };
@@ -32,7 +32,7 @@ export function Moves() {
   return (
     <Loaded query={moves}>
       {(found) => found.length === 0 ? (
-        <Empty title="No mailbox is being moved">A mailbox is moved from the page of its user.</Empty>
+        <Empty title="No mailbox is being moved">To move a mailbox, open its user under Accounts › Users and select the Mailbox tab.</Empty>
       ) : (
         <>
           <Sortable label="Moves" rows={found} rowKey={(move) => move.id}
@@ -40,9 +40,9 @@ export function Moves() {
               { title: "Mailbox", cell: (move) => move.name, by: true },
               { title: "From", cell: (move) => `Store ${move.from}`, by: true },
               { title: "To", cell: (move) => `Store ${move.to}`, by: true },
-              { title: "State", cell: (move) => <Badge color={STATES[move.state][1]} variant="light">{STATES[move.state][0]}</Badge>, by: (move) => move.state },
+              { title: "Status", cell: (move) => <Badge color={STATES[move.state][1]} variant="light">{STATES[move.state][0]}</Badge>, by: (move) => move.state },
               { title: "Progress", cell: (move) => <MoveProgress move={move} /> },
-              { title: "Asked for", cell: (move) => when(move.created) },
+              { title: "Requested", cell: (move) => when(move.created) },
               { title: "", cell: (move) => rights.full && isOpen(move) ? (
                 <Button size="xs" variant="default" aria-label={`Cancel the move of ${move.name}`} onClick={() => setCancelling(move)}>Cancel</Button>
               ) : null },

@@ -15,8 +15,8 @@ type Node = Schemas["ClusterNode"];
 
 export function NodeBadge({ node }: { node: Node }) {
   if (node.state === "removed") return <Badge color="gray" variant="light">removed</Badge>;
-  if (!node.reachable) return <Badge color="red" variant="filled">not reached</Badge>;
-  if (node.state === "draining") return <Badge color="yellow" variant="light">being emptied</Badge>;
+  if (!node.reachable) return <Badge color="red" variant="filled">unreachable</Badge>;
+  if (node.state === "draining") return <Badge color="yellow" variant="light">draining</Badge>;
   return <Badge color="green" variant="light">active</Badge>;
 }
 
@@ -25,17 +25,17 @@ const unknown = (value: number | null | undefined, unit: string) => (value === n
 export function Nodes({ cluster }: { cluster: Cluster }) {
   const [opened, setOpened] = useState<number | null>(null);
   const node = cluster.nodes.find((one) => one.id === opened);
-  if (cluster.nodes.length === 0) return <Empty title="No node is known" />;
+  if (cluster.nodes.length === 0) return <Empty title="No nodes were found" />;
   return (
     <>
       <Sortable label="Nodes" rows={cluster.nodes} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
         columns={[
           { title: "Node", cell: (one) => `${one.id} ${one.host}`, by: true },
           { title: "Site", cell: (one) => one.site, by: true },
-          { title: "State", cell: (one) => <NodeBadge node={one} /> },
-          { title: "Behind", cell: (one) => unknown(one.domain_lag, "entries"), by: (one) => one.domain_lag },
-          { title: "Leads stores", cell: (one) => one.stores_led.join(", ") || "—" },
-          { title: "Free on disk", cell: (one) => bytes(one.disk_free), by: (one) => one.disk_free },
+          { title: "Status", cell: (one) => <NodeBadge node={one} /> },
+          { title: "Replication lag", cell: (one) => unknown(one.domain_lag, "entries"), by: (one) => one.domain_lag },
+          { title: "Leader of stores", cell: (one) => one.stores_led.join(", ") || "—" },
+          { title: "Free disk space", cell: (one) => bytes(one.disk_free), by: (one) => one.disk_free },
           { title: "Version", cell: (one) => one.version || "—", by: true },
         ]} />
       {node && <NodeDialog node={node} cluster={cluster} close={() => setOpened(null)} />}
@@ -48,14 +48,14 @@ function NodeDialog({ node, cluster, close }: { node: Node; cluster: Cluster; cl
   const facts: [string, string][] = [
     ["Site", node.site],
     ["Addresses", node.addresses.join(", ") || "—"],
-    ["Version", `${node.version || "—"}, level ${node.level}`],
-    ["Running for", node.uptime === null || node.uptime === undefined ? "—" : span(node.uptime * 1000)],
+    ["Version", `${node.version || "—"}, feature level ${node.level}`],
+    ["Uptime", node.uptime === null || node.uptime === undefined ? "—" : span(node.uptime * 1000)],
     ["Node certificate", unknown(node.certificate_days, "days left")],
-    ["Clock", unknown(node.clock_difference_ms, "ms from here")],
+    ["Clock offset", unknown(node.clock_difference_ms, "ms from this node")],
     ["Disk", `${bytes(node.disk_free)} free of ${bytes(node.disk_total)}`],
-    ["Behind", unknown(node.domain_lag, "entries of the directory")],
-    ["Leads stores", node.stores_led.join(", ") || "—"],
-    ["Has replicas of", node.stores_held.join(", ") || "—"],
+    ["Replication lag", unknown(node.domain_lag, "configuration log entries")],
+    ["Leader of stores", node.stores_led.join(", ") || "—"],
+    ["Store replicas", node.stores_held.join(", ") || "—"],
   ];
   return (
     <Editor title={`Node ${node.id}: ${node.host}`} opened onClose={close}>
@@ -68,7 +68,7 @@ function NodeDialog({ node, cluster, close }: { node: Node; cluster: Cluster; cl
         <SimpleGrid cols={{ base: 1, xs: 2 }}>
           {facts.map(([label, value]) => <div key={label}><Text size="sm" c="dimmed">{label}</Text><Text className="wrap">{value}</Text></div>)}
         </SimpleGrid>
-        {node.what_if_lost && <div><Text size="sm" c="dimmed">If it were lost now</Text><Text className="wrap">{sentence(node.what_if_lost)}</Text></div>}
+        {node.what_if_lost && <div><Text size="sm" c="dimmed">If the node were lost now</Text><Text className="wrap">{sentence(node.what_if_lost)}</Text></div>}
         {rights.full && node.state !== "removed" && <Actions node={node} self={node.id === cluster.this_node} />}
       </Stack>
     </Editor>
@@ -81,11 +81,11 @@ function Actions({ node, self }: { node: Node; self: boolean }) {
     <Group>
       <SiteButton node={node} />
       {node.state === "draining"
-        ? <OrderButton label="Use again" title={`Use node ${id} again`} order={{ kind: "activate", node: id }} />
-        : <OrderButton label="Empty" title={`Empty node ${id}`} order={{ kind: "drain", node: id }} />}
+        ? <OrderButton label="Reactivate" title={`Reactivate node ${id}`} order={{ kind: "activate", node: id }} />
+        : <OrderButton label="Drain" title={`Drain node ${id}`} order={{ kind: "drain", node: id }} />}
       {!node.reachable && (
         <OrderButton label="Replace" title={`Replace node ${id}`} order={{ kind: "replace", node: id }}
-          after={(outcome) => outcome.invite ? <InviteShown invite={outcome.invite} /> : <Text>It is being replaced.</Text>} />
+          after={(outcome) => outcome.invite ? <InviteShown invite={outcome.invite} /> : <Text>The node is being replaced.</Text>} />
       )}
       {self
         ? <OrderButton label="Leave" title="Leave the cluster" order={{ kind: "leave" }} button={{ color: "red", variant: "light" }} />
@@ -98,7 +98,7 @@ function SiteButton({ node }: { node: Node }) {
   const [site, setSite] = useState<string | null>(null);
   const [order, setOrder] = useState<Order | null>(null);
   if (order) {
-    return <OrderDialog title={`Site of node ${node.id}`} action="Change" order={order} onClose={() => { setOrder(null); setSite(null); }} />;
+    return <OrderDialog title={`Change the site of node ${node.id}`} action="Change" order={order} onClose={() => { setOrder(null); setSite(null); }} />;
   }
   if (site === null) return <Button variant="default" onClick={() => setSite(node.site)}>Change the site</Button>;
   return (
@@ -117,10 +117,10 @@ function RemoveNode({ node }: { node: Node }) {
     <>
       <Button color="red" variant="light" onClick={() => setOpened(true)}>Remove</Button>
       {opened && (
-        <OrderDialog title={`Remove node ${node.id} for good`} action="Remove" order={{ kind: "remove", node: node.id, force }}
+        <OrderDialog title={`Permanently remove node ${node.id}`} action="Remove" order={{ kind: "remove", node: node.id, force }}
           onClose={() => { setOpened(false); setForce(false); }}>
           {!node.reachable && (
-            <Checkbox checked={force} onChange={(e) => setForce(e.currentTarget.checked)} label="It is dead and will not come back: go on although something may be lost" />
+            <Checkbox checked={force} onChange={(e) => setForce(e.currentTarget.checked)} label="Force removal: the node has failed permanently, and I accept that data may be lost" />
           )}
         </OrderDialog>
       )}

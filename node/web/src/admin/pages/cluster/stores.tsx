@@ -16,18 +16,18 @@ type Replica = Schemas["ClusterReplica"];
 export function Stores({ cluster }: { cluster: Cluster }) {
   const [opened, setOpened] = useState<number | null>(null);
   const store = cluster.stores.find((one) => one.id === opened);
-  if (cluster.stores.length === 0) return <Empty title="No store is known" />;
+  if (cluster.stores.length === 0) return <Empty title="No stores were found" />;
   return (
     <>
       <Sortable label="Stores" rows={cluster.stores} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
         columns={[
           { title: "Store", cell: (one) => `Store ${one.id}`, by: true },
-          { title: "Home", cell: (one) => nodeName(cluster, one.home), by: true },
-          { title: "Led by", cell: (one) => nodeName(cluster, one.leader), by: true },
+          { title: "Home node", cell: (one) => nodeName(cluster, one.home), by: true },
+          { title: "Leader", cell: (one) => nodeName(cluster, one.leader), by: true },
           { title: "Replicas", cell: (one) => <Replicas store={one} cluster={cluster} /> },
           { title: "Mailboxes", cell: (one) => one.mailboxes.toLocaleString(), by: (one) => one.mailboxes },
           { title: "Size", cell: (one) => bytes(one.bytes), by: (one) => one.bytes },
-          { title: "Majority", cell: (one) => one.quorum ? <Badge color="green" variant="light">answers</Badge> : <Badge color="red" variant="filled">lost</Badge> },
+          { title: "Quorum", cell: (one) => one.quorum ? <Badge color="green" variant="light">OK</Badge> : <Badge color="red" variant="filled">lost</Badge> },
         ]} />
       {store && <StoreDialog store={store} cluster={cluster} close={() => setOpened(null)} />}
     </>
@@ -37,10 +37,10 @@ export function Stores({ cluster }: { cluster: Cluster }) {
 /** What a replica is short of, in words; empty when nothing. */
 export function shortOf(replica: Replica): string {
   const parts = [];
-  if (!replica.reachable) parts.push("not reached");
+  if (!replica.reachable) parts.push("unreachable");
   if (replica.lag) parts.push(`${replica.lag.toLocaleString()} entries behind`);
-  if (replica.last_change) parts.push(`has everything until ${when(replica.last_change)}`);
-  if (replica.missing_bodies) parts.push(`${replica.missing_bodies.toLocaleString()} bodies missing`);
+  if (replica.last_change) parts.push(`up to date as of ${when(replica.last_change)}`);
+  if (replica.missing_bodies) parts.push(`${replica.missing_bodies.toLocaleString()} message bodies missing`);
   return parts.join(", ");
 }
 
@@ -51,7 +51,7 @@ function Replicas({ store, cluster }: { store: Store; cluster: Cluster }) {
         <div key={replica.node}>
           <Group gap={6}>
             <Text size="sm" span>{nodeName(cluster, replica.node)}</Text>
-            {!replica.voter && <Badge size="xs" color="gray" variant="light">no vote</Badge>}
+            {!replica.voter && <Badge size="xs" color="gray" variant="light">non-voting</Badge>}
             {shortOf(replica) && <Text size="xs" c="orange" span>{shortOf(replica)}</Text>}
           </Group>
           {replica.progress !== null && replica.progress !== undefined && (
@@ -59,7 +59,7 @@ function Replicas({ store, cluster }: { store: Store; cluster: Cluster }) {
           )}
         </div>
       ))}
-      {store.replicas.length < store.wanted && <Text size="xs" c="dimmed">{store.wanted} are wanted</Text>}
+      {store.replicas.length < store.wanted && <Text size="xs" c="dimmed">Target: {store.wanted} replicas</Text>}
     </Stack>
   );
 }
@@ -70,7 +70,7 @@ function StoreDialog({ store, cluster, close }: { store: Store; cluster: Cluster
   const [count, setCount] = useState<number | string>(store.wanted);
   const [leader, setLeader] = useState<string | null>(null);
   if (order) {
-    const action = { promote: "Go on with this replica", set_replicas: "Change", transfer: "Hand over" }[order.kind as string] ?? "Go on";
+    const action = { promote: "Promote replica", set_replicas: "Change", transfer: "Transfer leadership" }[order.kind as string] ?? "Continue";
     return <OrderDialog title={`Store ${store.id}`} action={action} order={order} onClose={() => setOrder(null)} />;
   }
   const others = store.replicas.filter((replica) => replica.node !== store.leader && replica.voter)
@@ -78,28 +78,28 @@ function StoreDialog({ store, cluster, close }: { store: Store; cluster: Cluster
   return (
     <Editor title={`Store ${store.id}`} opened onClose={close}>
       <Stack>
-        <Text>{store.mailboxes.toLocaleString()} mailboxes, {bytes(store.bytes)}. At home on node {nodeName(cluster, store.home)}, led by {nodeName(cluster, store.leader)}.</Text>
+        <Text>{store.mailboxes.toLocaleString()} mailboxes, {bytes(store.bytes)}. Home node: {nodeName(cluster, store.home)}. Leader: {nodeName(cluster, store.leader)}.</Text>
         <Replicas store={store} cluster={cluster} />
         {rights.full && (
           <>
             <Group align="flex-end">
-              <NumberInput label="Replicas wanted" value={count} onChange={setCount} min={1} max={5} allowDecimal={false} maw={160} />
+              <NumberInput label="Number of replicas" value={count} onChange={setCount} min={1} max={5} allowDecimal={false} maw={160} />
               <Button variant="default" disabled={Number(count) === store.wanted || !count}
                 onClick={() => setOrder({ kind: "set_replicas", store: store.id, replicas: Number(count) })}>Change</Button>
             </Group>
             {others.length > 0 && (
               <Group align="flex-end">
-                <Select label="Let another node lead" placeholder="Node" data={others} value={leader} onChange={setLeader} />
-                <Button variant="default" disabled={!leader} onClick={() => setOrder({ kind: "transfer", store: store.id, node: Number(leader) })}>Hand over</Button>
+                <Select label="New leader" placeholder="Node" data={others} value={leader} onChange={setLeader} />
+                <Button variant="default" disabled={!leader} onClick={() => setOrder({ kind: "transfer", store: store.id, node: Number(leader) })}>Transfer leadership</Button>
               </Group>
             )}
             {!store.quorum && (
               <Stack gap="xs">
-                <Text size="sm">The majority is lost. If the other nodes will not come back, go on with one replica: what only they had is missing then.</Text>
+                <Text size="sm">The store has lost quorum. If the other nodes cannot be recovered, promote one replica. Data that only those nodes held will be lost.</Text>
                 <Group>
                   {store.replicas.filter((replica) => replica.reachable).map((replica) => (
                     <Button key={replica.node} color="red" variant="light" onClick={() => setOrder({ kind: "promote", store: store.id, node: replica.node })}>
-                      Go on with node {nodeName(cluster, replica.node)}
+                      Promote the replica on node {nodeName(cluster, replica.node)}
                     </Button>
                   ))}
                 </Group>

@@ -33,7 +33,7 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
   const shares = Boolean(plan.settings.shares_domain);
   return (
     <>
-      <Switch label="Pass mail on to the old server for who is not switched yet" checked={shares} disabled={share.isPending} onChange={(e) => share.mutate(e.currentTarget.checked)} />
+      <Switch label="Route mail to the source server until a user is cut over (split domain)" checked={shares} disabled={share.isPending} onChange={(e) => share.mutate(e.currentTarget.checked)} />
       <ProblemAlert error={share.error} />
       {domains.map((domain) => {
         const { id, name } = domain;
@@ -41,21 +41,21 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
         return (
           <Stack key={id} gap="xs">
             <Group>
-              <Button variant="default" disabled={waiting(id).length === 0} onClick={() => { bring.reset(); setAsked(domain); }}>Switch all of {name}</Button>
-              {shares && !lacksServer && <Button variant="subtle" aria-expanded={opened === id} onClick={() => setOpened(opened === id ? undefined : id)}>Old server of {name}</Button>}
-              <Text size="sm">{counted(waiting(id).length, "person", "people")} not switched yet</Text>
+              <Button variant="default" disabled={waiting(id).length === 0} onClick={() => { bring.reset(); setAsked(domain); }}>Cut over all users of {name}</Button>
+              {shares && !lacksServer && <Button variant="subtle" aria-expanded={opened === id} onClick={() => setOpened(opened === id ? undefined : id)}>Split-domain server for {name}</Button>}
+              <Text size="sm">{counted(waiting(id).length, "user")} not cut over yet</Text>
             </Group>
-            {lacksServer && <Alert color="yellow" variant="light">Mail for {name} is delivered here until you say where the old server takes mail (SMTP).</Alert>}
+            {lacksServer && <Alert color="yellow" variant="light">Mail for {name} is delivered to this server until you enter the source server’s SMTP address.</Alert>}
             {(lacksServer || opened === id) && (
-              <RelayForm of={`elsewhere of ${id}`} without="nothing is passed on" load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
+              <RelayForm of={`elsewhere of ${id}`} without="no mail is routed to the source server" load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
                 save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body }).finally(() => queries.invalidateQueries({ queryKey: ["movers"] }))} />
             )}
           </Stack>
         );
       })}
-      <Confirm opened={Boolean(asked)} title={`Switch all of ${asked?.name ?? ""}?`} action="Switch" busy={bring.isPending} error={bring.error} onConfirm={() => bring.mutate()} onClose={() => setAsked(undefined)}>
-        Mail of {counted(waiting(asked?.id).length, "person", "people")} is delivered here from now on, and a last run brings what is new.
-        {uncopied > 0 && ` For ${uncopied} of them nothing was copied so far: their last run takes long.`}
+      <Confirm opened={Boolean(asked)} title={`Cut over all users of ${asked?.name ?? ""}?`} action="Cut over" busy={bring.isPending} error={bring.error} onConfirm={() => bring.mutate()} onClose={() => setAsked(undefined)}>
+        Mail for {counted(waiting(asked?.id).length, "user")} will be delivered to this server from now on, and a final run will copy the remaining items.
+        {uncopied > 0 && ` Nothing has been copied yet for ${uncopied} of them, so their final run will take a long time.`}
       </Confirm>
     </>
   );

@@ -23,15 +23,15 @@ export function MovingPage() {
   const [chosen, setChosen] = useState<string>();
   const [adding, setAdding] = useState(false);
   return (
-    <Page title="Moving here" about="Mail, calendars and contacts are copied while people go on working at the old server. Then they are switched, one by one or all at once."
-      actions={<Button variant={plans.data?.items.length ? "default" : "filled"} onClick={() => setAdding(true)}>New move</Button>}>
+    <Page title="Migration" about="Mail, calendars and contacts are copied while users continue to work on the source server. You then cut users over, individually or all at once."
+      actions={<Button variant={plans.data?.items.length ? "default" : "filled"} onClick={() => setAdding(true)}>New migration</Button>}>
       <Loaded query={plans}>
         {({ items }) => {
           const plan = items.find((one) => one.id === chosen) ?? items.at(-1);
-          if (!plan) return <Empty title="No move so far">From Exchange, Kerio Connect, Dovecot, Zimbra, Gmail, Microsoft 365 or any other IMAP server, or from files.</Empty>;
+          if (!plan) return <Empty title="There are no migrations">You can migrate from Exchange, Kerio Connect, Dovecot, Zimbra, Gmail, Microsoft 365 or any other IMAP server, or from files.</Empty>;
           return (
             <>
-              {items.length > 1 && <NativeSelect label="Move" maw={360} data={items.map((one) => ({ value: one.id, label: one.settings.name }))} value={plan.id} onChange={(e) => setChosen(e.currentTarget.value)} />}
+              {items.length > 1 && <NativeSelect label="Migration" maw={360} data={items.map((one) => ({ value: one.id, label: one.settings.name }))} value={plan.id} onChange={(e) => setChosen(e.currentTarget.value)} />}
               <Move key={plan.id} plan={plan} />
             </>
           );
@@ -88,37 +88,37 @@ function Move({ plan }: { plan: Plan }) {
   const copied = people.filter((person) => person.progress.copied).length;
   return (
     <>
-      {!isOpen && <Alert variant="light" title="This move is finished">Its passwords are gone; its reports are below.</Alert>}
-      <Step title="1. Where from" actions={isOpen && <Button variant="default" onClick={() => setEditing("source")}>Change</Button>}>
+      {!isOpen && <Alert variant="light" title="This migration is finished">The stored passwords have been deleted. The reports are still available below.</Alert>}
+      <Step title="1. Source" actions={isOpen && <Button variant="default" onClick={() => setEditing("source")}>Edit</Button>}>
         {plan.settings.origins.map((origin, place) => <Text key={place} size="sm" className="wrap">{originText(origin)}</Text>)}
       </Step>
-      <Step title="2. People" actions={isOpen && <Button variant={people.length ? "default" : "filled"} onClick={() => setEditing("people")}>Add people</Button>}>
+      <Step title="2. Users" actions={isOpen && <Button variant={people.length ? "default" : "filled"} onClick={() => setEditing("people")}>Add users</Button>}>
         <Text size="sm">
-          {people.length ? `${counted(people.length, "person moves", "people move")}.` : "Nobody so far."} Users, groups and aliases come
-          by <Anchor component={Link} to="/import" inherit underline="always">importing what the old server exports</Anchor>, or
+          {people.length ? `${counted(people.length, "user")} in this migration.` : "No users have been added yet."} Create users, groups and aliases
+          by <Anchor component={Link} to="/import" inherit underline="always">importing the source server’s export</Anchor>, or synchronise them
           from <Anchor component={Link} to="/sources" inherit underline="always">a directory</Anchor>.
         </Text>
       </Step>
-      <Step title="3. Look and rehearse" actions={<>{button("Look", run("survey"))}{button("Rehearse", run("rehearsal"))}</>}>
+      <Step title="3. Connection test and dry run" actions={<>{button("Test connection", run("survey"))}{button("Dry run", run("rehearsal"))}</>}>
         <Text size="sm" role="status">
           {people.some(({ progress }) => progress.folders)
-            ? `Found: ${amountText(total(people, (person) => person.progress.found))}. Will come: ${amountText(total(people, toCome))}.`
-            : "A look signs on and counts. A rehearsal also says what would not come, and how long it takes. Neither stores anything."}
-          {seconds.length > 0 && ` Fetching it takes ${lasts < 60 ? "less than a minute" : `about ${span(lasts * 1000)}`}.`}
+            ? `Found: ${amountText(total(people, (person) => person.progress.found))}. To copy: ${amountText(total(people, toCome))}.`
+            : "The connection test signs in and counts the items. A dry run also lists the items that cannot be migrated and estimates the duration. Neither stores any items."}
+          {seconds.length > 0 && ` Estimated download time: ${lasts < 60 ? "less than a minute" : `about ${span(lasts * 1000)}`}.`}
         </Text>
       </Step>
       <Step title="4. Copy" actions={<>
         {button("Copy once", run("copy"))}
-        {plan.state !== "running" && button("Keep copying", () => api("post", "/migrations/{id}/start", { at }))}
+        {plan.state !== "running" && button("Copy continuously", () => api("post", "/migrations/{id}/start", { at }))}
         {(plan.state === "running" || people.some(isBusy)) && button("Stop", () => api("post", "/migrations/{id}/stop", { at }))}
       </>}>
         <Text size="sm" role="status">
-          {copied} of {people.length} copied. {plan.state === "running" ? `What is new comes every ${counted(plan.settings.every_minutes ?? 60, "minute")}.` : "Each run brings only what is new."}
+          {copied} of {people.length} users copied. {plan.state === "running" ? `New items are copied every ${counted(plan.settings.every_minutes ?? 60, "minute")}.` : "Each run copies only new items."}
         </Text>
       </Step>
       {isOpen && (
-        <Step title="5. The day itself">
-          <Text size="sm">Who is switched gets mail here, and a last run. Open a person below to switch them alone.</Text>
+        <Step title="5. Cutover">
+          <Text size="sm">After cutover, a user’s mail is delivered to this server, and a final run copies the remaining items. To cut over a single user, open the user below.</Text>
           <Day plan={plan} people={people} />
         </Step>
       )}
@@ -126,21 +126,21 @@ function Move({ plan }: { plan: Plan }) {
       {isOpen && <Failures plan={plan} people={people} act={act.mutate} />}
       <Loaded query={movers}>
         {({ items }) => items.length > 0 && (
-          <Sortable label="People who move" rows={items} rowKey={(person) => person.account} onOpen={(person) => setOpened(person.account)} columns={[
-            { title: "Person", cell: (person) => person.address, by: true },
-            { title: "Works at", cell: stageText, by: true },
+          <Sortable label="Users in this migration" rows={items} rowKey={(person) => person.account} onOpen={(person) => setOpened(person.account)} columns={[
+            { title: "User", cell: (person) => person.address, by: true },
+            { title: "Active server", cell: stageText, by: true },
             { title: "Found", cell: ({ progress }) => (progress.folders ? amountText(progress.found) : "—"), by: ({ progress }) => progress.found?.bytes },
             { title: "Last run", cell: (person) => <RunState one={person} />, by: ({ progress }) => progress.activity },
-            { title: "Did not come", cell: ({ progress }) => progress.problems || "—", by: ({ progress }) => progress.problems },
+            { title: "Not migrated", cell: ({ progress }) => progress.problems || "—", by: ({ progress }) => progress.problems },
           ]} />
         )}
       </Loaded>
       <Group>
         {isOpen && (
           <RemoveButton label="Finish" what={plan.settings.name} onRemoved={() => undefined} remove={() => api("post", "/migrations/{id}/finish", { at })}
-            consequence={`Nothing is fetched any more, and the passwords are removed. Mail of all its people is delivered here; ${people.filter((person) => person.stage !== "switched").length} of them have not had their last run.`} />
+            consequence={`Copying stops, and the stored passwords are deleted. Mail for all users in this migration is delivered to this server; ${people.filter((person) => person.stage !== "switched").length} of them have not had their final run.`} />
         )}
-        <RemoveButton what={plan.settings.name} consequence="Its passwords and reports are removed, and mail of all its people is delivered here. What has come stays." onRemoved={() => undefined}
+        <RemoveButton label="Delete migration" what={plan.settings.name} consequence="The stored passwords and reports are deleted, and mail for all users in this migration is delivered to this server. Migrated items are kept." onRemoved={() => undefined}
           remove={() => api("delete", "/migrations/{id}", { at })} />
       </Group>
       {editing === "source" && <SourceEditor plan={plan} close={() => setEditing(undefined)} />}
@@ -156,7 +156,7 @@ function Failures({ plan, people, act }: { plan: Plan; people: Mover[]; act: (ac
   const reasons = [...new Set(failed.map(({ progress }) => progress.failure ?? ""))].slice(0, 3);
   return reasons.map((reason) => {
     const whose = failed.filter(({ progress }) => progress.failure === reason);
-    const [, host, fingerprint] = /certificate of (\S+) is not trusted.*SHA-256 is ((?:[0-9A-F]{2}:){31}[0-9A-F]{2})/.exec(reason) ?? [];
+    const [, host, fingerprint] = /certificate of (\S+) is not trusted.*SHA-256 (?:fingerprint )?is ((?:[0-9A-F]{2}:){31}[0-9A-F]{2})/.exec(reason) ?? [];
     const origins = plan.settings.origins.map((origin) => {
       const isIt = origin.kind === "imap" ? origin.host === host : origin.kind === "dav" && origin.urls.some((url) => url.split(/[/:]+/)[1] === host);
       // what is trusted already is changed only by hand
@@ -168,12 +168,12 @@ function Failures({ plan, people, act }: { plan: Plan; people: Mover[]; act: (ac
       await api("post", "/migrations/{id}/runs", { at, body: { job: "survey", users: whose.map((one) => one.account) } });
     };
     return (
-      <Alert key={reason} color="red" variant="light" title={`Failed for ${whose.length === 1 ? whose[0]?.address : counted(whose.length, "person", "people")}`}>
+      <Alert key={reason} color="red" variant="light" title={`Failed for ${whose.length === 1 ? whose[0]?.address : counted(whose.length, "user")}`}>
         <Text size="sm" className="wrap">{sentence(reason)}</Text>
         {origins.some((origin, place) => origin !== plan.settings.origins[place]) && (
           <Stack gap="xs" mt="xs" align="flex-start">
-            <Text size="sm">At the old server, <Code>openssl x509 -noout -fingerprint -sha256 -in FILE</Code> shows its own.</Text>
-            <Button variant="default" onClick={() => act(trust)}>It is the same: trust it</Button>
+            <Text size="sm">To compare the fingerprints, run <Code>openssl x509 -noout -fingerprint -sha256 -in FILE</Code> on the source server.</Text>
+            <Button variant="default" onClick={() => act(trust)}>Trust this certificate</Button>
           </Stack>
         )}
       </Alert>

@@ -43,22 +43,22 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
     },
   });
   return (
-    <Editor title="Add people" opened onClose={close} onSave={() => add.mutate()} save="Add" busy={add.isPending || (way === "found" && found.isPending)} error={add.error}>
-      <Radio.Group label="Who" value={way} onChange={setWay}>
+    <Editor title="Add users" opened onClose={close} onSave={() => add.mutate()} save="Add" busy={add.isPending || (way === "found" && found.isPending)} error={add.error}>
+      <Radio.Group label="Users to add" value={way} onChange={setWay}>
         <Stack gap="xs" mt="xs">
-          {hasFiles && <Radio value="found" label="All who have files there" />}
+          {hasFiles && <Radio value="found" label="All users found in the source files" />}
           <Radio value="domain" label="All users of a domain" />
-          <Radio value="list" label="Those of a list, with their passwords if they are needed" />
+          <Radio value="list" label="Users from a list, with their passwords if required" />
         </Stack>
       </Radio.Group>
       {way === "domain" && (
         <>
           <NativeSelect label="Domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
-          <Checkbox label="The old server knows them by their names alone, not by their addresses" checked={short} onChange={(e) => setShort(e.currentTarget.checked)} />
+          <Checkbox label="The source server uses usernames without the domain" checked={short} onChange={(e) => setShort(e.currentTarget.checked)} />
         </>
       )}
       {way === "list" && (
-        <Textarea label="People" description="One in each line: user here;name there;password there. Only the first is needed. Columns of a table can be pasted" autosize minRows={5} maxRows={14}
+        <Textarea label="Users" description="One per line: user;source username;source password. Only the first field is required. You can paste columns from a spreadsheet." autosize minRows={5} maxRows={14}
           value={list} onChange={(e) => setList(e.currentTarget.value)} autoCapitalize="none" autoComplete="off" spellCheck={false} />
       )}
       {way === "found" && (
@@ -66,10 +66,10 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
           {({ items, problems }) => (
             <>
               {problems.map((problem) => <Alert key={problem} color="yellow" variant="light">{sentence(problem)}</Alert>)}
-              {items.length === 0 ? <Text>Nobody has files there.</Text> : (
-                <Sortable label="Found there" rows={items} rowKey={(one) => `${one.login} ${one.paths.join()}`} columns={[
-                  { title: "Name there", cell: (one) => one.login, by: true },
-                  { title: "User here", cell: (one) => one.user ?? "None: is left out", by: true },
+              {items.length === 0 ? <Text>No users were found in the source files.</Text> : (
+                <Sortable label="Users found" rows={items} rowKey={(one) => `${one.login} ${one.paths.join()}`} columns={[
+                  { title: "Source name", cell: (one) => one.login, by: true },
+                  { title: "Target user", cell: (one) => one.user ?? "No match (skipped)", by: true },
                   { title: "Files", cell: (one) => one.paths.join(", ") },
                 ]} />
               )}
@@ -77,7 +77,7 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
           )}
         </Loaded>
       )}
-      <Text size="sm" c="dimmed">Each must be a user here: <Anchor component={Link} to="/import" inherit underline="always">import them</Anchor> first if they are not.</Text>
+      <Text size="sm" c="dimmed">The users must already exist on this server. If they do not, <Anchor component={Link} to="/import" inherit underline="always">import them</Anchor> first.</Text>
     </Editor>
   );
 }

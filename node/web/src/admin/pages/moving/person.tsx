@@ -15,8 +15,8 @@ import type { Plan } from "./source";
 export type Mover = Schemas["Mover"];
 type Amount = Schemas["MigrationAmount"];
 
-const DOING = { survey: "Looking", rehearsal: "Rehearsing", copy: "Copying" };
-const DONE = { survey: "Looked at", rehearsal: "Rehearsed", copy: "Copied" };
+const DOING = { survey: "Testing connection", rehearsal: "Dry run", copy: "Copying" };
+const DONE = { survey: "Connection tested", rehearsal: "Dry run completed", copy: "Copied" };
 
 export const counted = (count: number, one: string, many = `${one}s`) => `${count.toLocaleString("en")} ${count === 1 ? one : many}`;
 export const isBusy = ({ progress }: Mover) => progress.activity === "waiting" || progress.activity === "working";
@@ -28,13 +28,13 @@ export function amountText({ messages = 0, bytes: size = 0, objects = 0 }: Parti
 }
 
 export function stageText(one: Mover): string {
-  if (one.stage !== "before") return one.stage === "switched" ? "Here" : "Here; last run to come";
-  return one.mail_goes_there ? "Old server; mail is passed on" : "Old server";
+  if (one.stage !== "before") return one.stage === "switched" ? "This server" : "This server (final run pending)";
+  return one.mail_goes_there ? "Source server (mail is routed there)" : "Source server";
 }
 
 export function RunState({ one }: { one: Mover }) {
   const { activity = "none", job = "survey", done, new: fresh, problems } = one.progress;
-  if (activity === "done" && job === "copy" && problems) return "Copied, but not all";
+  if (activity === "done" && job === "copy" && problems) return "Partially copied";
   if (activity !== "working") return { none: "—", waiting: "Waiting", done: DONE[job], failed: "Failed", stopped: "Stopped" }[activity];
   return (
     <Stack gap={2}>
@@ -67,18 +67,18 @@ export function PersonEditor({ plan, one, close }: { plan: Plan; one: Mover; clo
   const back = one.stage !== "before";
   return (
     <Editor title={one.address} opened onClose={close} onSave={isOpen ? () => act.mutate(undefined) : undefined} busy={act.isPending} error={act.error}
-      extra={<RemoveButton label="Take out" what={one.address} consequence="What has come stays, and new mail is delivered here." onRemoved={close} remove={() => api("delete", "/migrations/{id}/people/{user}", { at })} />}>
-      <Text>Works at: {stageText(one)}.{copied ? ` Last copied ${when(copied)}.` : ""}</Text>
-      {failure && <Alert color="red" variant="light" title="The last run did not come to its end" className="wrap">{sentence(failure)}</Alert>}
+      extra={<RemoveButton label="Remove" what={one.address} consequence="The user is removed from this migration. Migrated items are kept, and new mail is delivered to this server." onRemoved={close} remove={() => api("delete", "/migrations/{id}/people/{user}", { at })} />}>
+      <Text>Active server: {stageText(one)}.{copied ? ` Last copied ${when(copied)}.` : ""}</Text>
+      {failure && <Alert color="red" variant="light" title="The last run did not complete" className="wrap">{sentence(failure)}</Alert>}
       {isOpen && (
         <>
           <Group grow align="flex-start">
-            <TextInput label="Name there" description="As the old server knows them" value={login} onChange={(e) => setLogin(e.currentTarget.value)} autoCapitalize="none" autoComplete="off" spellCheck={false} />
-            <PasswordInput label="Own password there" description={one.has_password ? "Empty: as it is" : "Where no administrator signs on"} value={password} onChange={(e) => setPassword(e.currentTarget.value)} autoComplete="new-password" />
+            <TextInput label="Source username" description="The name that the user signs in with on the source server" value={login} onChange={(e) => setLogin(e.currentTarget.value)} autoCapitalize="none" autoComplete="off" spellCheck={false} />
+            <PasswordInput label="Source password" description={one.has_password ? "Leave empty to keep the stored password." : "Required if no administrator account is used"} value={password} onChange={(e) => setPassword(e.currentTarget.value)} autoComplete="new-password" />
           </Group>
           <Group>
             <Button variant="default" onClick={() => act.mutate(() => api("post", "/migrations/{id}/runs", { at, body: { job: "copy", users } }))}>Copy now</Button>
-            <Button variant="default" onClick={() => act.mutate(() => api("post", "/migrations/{id}/switch", { at, body: { users, domain: null, back } }))}>{back ? "Back to the old server" : "Switch to here"}</Button>
+            <Button variant="default" onClick={() => act.mutate(() => api("post", "/migrations/{id}/switch", { at, body: { users, domain: null, back } }))}>{back ? "Revert cutover" : "Cut over"}</Button>
           </Group>
         </>
       )}
@@ -89,24 +89,24 @@ export function PersonEditor({ plan, one, close }: { plan: Plan; one: Mover; clo
 
 function Report({ report }: { report: Schemas["MigrationReport"] }) {
   const remarks = report.remarks.map((remark, at) => ({ ...remark, at }));
-  const title = report.job === "copy" ? "What did not come, or not as it was" : "What would not come, or not as it is";
+  const title = report.job === "copy" ? "Items that were skipped or altered" : "Items that would be skipped or altered";
   return (
     <>
       {remarks.length > 0 && (
         <>
           <Title order={3} size="h5">{title}</Title>
           <Sortable label={title} rows={remarks} rowKey={(one) => String(one.at)} columns={[
-            { title: "What", cell: (one) => [one.folder, one.what].filter(Boolean).join(": "), by: true },
-            { title: "Why", cell: (one) => sentence(one.why), by: true },
-            { title: "Missing", cell: (one) => (one.is_missing ? "Yes" : "No"), by: true },
+            { title: "Item", cell: (one) => [one.folder, one.what].filter(Boolean).join(": "), by: true },
+            { title: "Reason", cell: (one) => sentence(one.why), by: true },
+            { title: "Skipped", cell: (one) => (one.is_missing ? "Yes" : "No"), by: true },
           ]} />
           {report.more > 0 && <Text size="sm">And {report.more.toLocaleString("en")} more.</Text>}
         </>
       )}
       {report.folders.length > 0 && (
         <Sortable label="Folders" rows={report.folders.map((folder, at) => ({ ...folder, at }))} rowKey={(one) => String(one.at)} columns={[
-          { title: "Folder there", cell: (one) => one.there, by: true },
-          { title: "Here", cell: (one) => one.here, by: true },
+          { title: "Source folder", cell: (one) => one.there, by: true },
+          { title: "Target folder", cell: (one) => one.here, by: true },
           { title: "Found", cell: (one) => amountText(one.found), by: (one) => things(one.found) },
           { title: "New in this run", cell: (one) => amountText(one.new), by: (one) => things(one.new) },
         ]} />

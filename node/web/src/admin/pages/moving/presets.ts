@@ -15,22 +15,22 @@ export interface Preset {
 }
 
 export const SIGN_ON: Record<By, string> = {
-  own: "Each person's own password",
-  administrator: "An administrator who acts for each person",
-  master: "A master user (person*master)",
-  exchange: "An account with full access to the mailboxes",
-  kerio: "The master password",
-  microsoft: "A registered application",
+  own: "Each user’s own password",
+  administrator: "Administrator who impersonates each user",
+  master: "Master user (user*master)",
+  exchange: "Account with full access to the mailboxes",
+  kerio: "Master password",
+  microsoft: "Registered application",
 };
 
-export const OTHER: Preset = { label: "Another IMAP server", by: ["own", "administrator", "master", "exchange", "kerio", "microsoft"], about: "Any server that speaks IMAP." };
+export const OTHER: Preset = { label: "Other IMAP server", by: ["own", "administrator", "master", "exchange", "kerio", "microsoft"], about: "Any server that supports IMAP." };
 
 export const PRESETS: Preset[] = [
-  { label: "Exchange", by: ["exchange", "own"], about: "Its IMAP service must be started. Calendars and contacts come as files that Outlook exports." },
-  { label: "Kerio Connect", by: ["kerio", "own"], dav: "https://HOST/", about: "The master password must be allowed for the addresses of the nodes. Calendars and contacts need each person's own password, or come with the files of its store." },
-  { label: "Dovecot", by: ["administrator", "master", "own"], about: "The administrator is a master user of Dovecot." },
-  { label: "Zimbra", by: ["administrator", "own"], dav: "https://HOST/dav/{name}/", about: "A global administrator opens all mailboxes." },
-  { label: "Gmail", host: "imap.gmail.com", by: ["own"], about: "Each person gives an app password. Calendars and contacts come as files that Google exports." },
-  { label: "Microsoft 365", host: "outlook.office365.com", by: ["microsoft"], about: "The application needs the permission IMAP.AccessAsApp, and full access to the mailboxes. Calendars and contacts come as files that Outlook exports." },
+  { label: "Exchange", by: ["exchange", "own"], about: "The Exchange IMAP service must be running. Calendars and contacts are migrated from files exported by Outlook." },
+  { label: "Kerio Connect", by: ["kerio", "own"], dav: "https://HOST/", about: "The master password must be allowed for the nodes’ IP addresses. Calendars and contacts require each user’s own password, or can be migrated from the Kerio store files." },
+  { label: "Dovecot", by: ["administrator", "master", "own"], about: "The administrator must be a Dovecot master user." },
+  { label: "Zimbra", by: ["administrator", "own"], dav: "https://HOST/dav/{name}/", about: "A global administrator can open all mailboxes." },
+  { label: "Gmail", host: "imap.gmail.com", by: ["own"], about: "Each user must provide an app password. Calendars and contacts are migrated from files exported by Google." },
+  { label: "Microsoft 365", host: "outlook.office365.com", by: ["microsoft"], about: "The application needs the permission IMAP.AccessAsApp, and full access to the mailboxes. Calendars and contacts are migrated from files exported by Outlook." },
   OTHER,
 ];

@@ -55,30 +55,30 @@ export function AddServiceAccount({ close }: { close: () => void }) {
   if (add.data) {
     return (
       <Editor title={name.trim()} opened onClose={close} keep>
-        <ShownOnce label="Password" value={add.data.password} about="Type it into the program. It cannot be shown again; a new one is made on the page Users, under Sign-on." />
-        <Text size="sm" className="wrap">The program signs on as <b>{add.data.login}</b> and names the user whose mailbox it wants as authorization identity.</Text>
+        <ShownOnce label="Password" value={add.data.password} about="Enter this password in the application. It cannot be shown again. To create a new one, open the user under Accounts › Users and select the Sign-in tab." />
+        <Text size="sm" className="wrap">The application signs in as <b>{add.data.login}</b> and specifies the owner of the mailbox as the authorization identity.</Text>
       </Editor>
     );
   }
   return (
-    <Editor title="Add a service account" opened onClose={close} busy={add.isPending} error={add.error} save="Add it"
+    <Editor title="Add a service account" opened onClose={close} busy={add.isPending} error={add.error} save="Add"
       onSave={() => (ready ? add.mutate() : setTried(true))}>
       <Stack>
-        <Radio.Group label="Who" value={fresh ? "new" : "known"} onChange={(value) => setFresh(value === "new")}>
+        <Radio.Group label="Account" value={fresh ? "new" : "known"} onChange={(value) => setFresh(value === "new")}>
           <Stack gap={6} mt={6}>
-            <Radio value="new" label="A new account, with a generated password" />
-            <Radio value="known" label="A user who is there already, or the members of a group" />
+            <Radio value="new" label="New account with a generated password" />
+            <Radio value="known" label="Existing user, or the members of a group" />
           </Stack>
         </Radio.Group>
         {fresh ? (
           <>
-            <TextInput label="Login name" description="Such as migration" required value={name} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" spellCheck={false}
-              error={fieldError(add.error, "name") ?? (tried && name.trim() === "" && "Give it a name")} />
+            <TextInput label="Username" description="For example, migration" required value={name} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" spellCheck={false}
+              error={fieldError(add.error, "name") ?? (tried && name.trim() === "" && "A name is required")} />
             <TextInput label="Description" value={description} onChange={(e) => setDescription(e.currentTarget.value)} error={fieldError(add.error, "description")} />
           </>
         ) : (
-          <People title="Service account" add="Find the user or the group" none="Nobody yet" kinds={["user", "group"]} most={1} people={known} set={setKnown} readOnly={false}
-            error={tried && !who ? "Choose who acts as others" : undefined} />
+          <People title="Service account" add="Find a user or group" none="None selected" kinds={["user", "group"]} most={1} people={known} set={setKnown} readOnly={false}
+            error={tried && !who ? "Select a user or group" : undefined} />
         )}
         <LimitFields form={form} set={setForm} readOnly={false} tried={tried} error={add.error} />
       </Stack>

@@ -26,11 +26,11 @@ export function ChangeServiceAccount({ before, close }: { before: Schemas["Proxy
     <Editor title={before.kind === "group" ? `Members of ${before.name}` : before.name} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => (isComplete(form) ? save.mutate() : setTried(true))}
       extra={!readOnly && (
-        <RemoveButton label="Withdraw" what={`the right of ${before.name}`} onRemoved={close} remove={() => api("delete", "/proxies/{id}", { at })}
-          consequence="It can no longer act as others, and what it has open ends within seconds. The account itself stays, with its own mailbox and passwords." />
+        <RemoveButton label="Revoke" what={`the impersonation right of ${before.name}`} onRemoved={close} remove={() => api("delete", "/proxies/{id}", { at })}
+          consequence="The account will no longer be able to impersonate users, and its impersonated sessions end within seconds. The account, its mailbox and its passwords are not deleted." />
       )}>
       <LimitFields form={form} set={setForm} readOnly={readOnly} tried={tried} error={save.error} />
-      {!readOnly && <Text size="sm" c="dimmed" mt="md">A password that was generated with the account is for what was chosen then. For more, make another one on the page Users, under Sign-on.</Text>}
+      {!readOnly && <Text size="sm" c="dimmed" mt="md">The password generated with the account is valid only for the services selected at that time. For other services, create a new app password on the user’s Sign-in tab under Accounts › Users.</Text>}
     </Editor>
   );
 }

@@ -25,32 +25,32 @@ export function ServiceAccountsPage() {
   const [opened, setOpened] = useState<{ proxy?: Proxy } | null>(null);
   const close = () => setOpened(null);
   return (
-    <Page title="Service accounts" about="Programs that open the mailboxes of others with a name and a password of their own: a migration, an archive, a gateway. There is no master password."
+    <Page title="Service accounts" about="A service account lets an application, such as a migration tool, archiver or gateway, open users’ mailboxes with its own credentials (impersonation). There is no master password."
       actions={rights.full && <Button onClick={() => setOpened({})}>Add a service account</Button>}>
       <Loaded query={proxies}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="Nobody may act as others">Every mailbox is opened by its owner alone.</Empty>
+            <Empty title="There are no service accounts">No account can impersonate other users.</Empty>
           ) : (
             <Sortable label="Service accounts" rows={found} rowKey={(one) => one.id} onOpen={(proxy) => setOpened({ proxy })}
               columns={[
                 { title: "Name", cell: (one) => (one.kind === "group" ? `Members of ${one.name}` : one.name), by: true },
-                { title: "Acts as", cell: actsAs },
-                { title: "For", cell: (one) => servicesLabel(one.services), by: true },
-                { title: "From", cell: (one) => one.networks || "Everywhere", by: true },
+                { title: "Can impersonate", cell: actsAs },
+                { title: "Services", cell: (one) => servicesLabel(one.services), by: true },
+                { title: "Allowed networks", cell: (one) => one.networks || "Any", by: true },
               ]} />
           )
         }
       </Loaded>
       <Paper withBorder p="md">
         <Stack gap="xs">
-          <Title order={2} size="h4">How a program uses it</Title>
+          <Title order={2} size="h4">Using a service account</Title>
           <Text size="sm">
-            It signs on with its own name and password, and names the user whose mailbox it wants as <i>authorization identity</i> (authzid); some programs
-            call that “master user” or “proxy authentication”. For instance: <Code>imtest -m PLAIN -a migration -u anna -s mail.example.com</Code>
+            The application signs in with its own name and password, and specifies the owner of the mailbox as the <i>authorization identity</i> (authzid). Some applications
+            call this “master user” or “proxy authentication”. For example: <Code>imtest -m PLAIN -a migration -u anna -s mail.example.com</Code>
           </Text>
           <Text size="sm" c="dimmed">
-            Administrators can be acted as only by those who may administer everything themselves, and even then nothing is administered. Nobody acts as a disabled user.
+            Only a full administrator can impersonate an administrator, and an impersonated session has no administrator rights. Disabled users cannot be impersonated.
           </Text>
         </Stack>
       </Paper>
@@ -61,9 +61,9 @@ export function ServiceAccountsPage() {
 }
 
 function actsAs(one: Proxy): string {
-  const domains = one.domain_names.map((name) => (name ? `everybody in ${name}` : "a domain that was removed"));
-  const accounts = one.account_names.map((name) => name || "somebody who was removed");
-  return [...accounts, ...domains].join(", ") || "Everybody";
+  const domains = one.domain_names.map((name) => (name ? `all users in ${name}` : "deleted domain"));
+  const accounts = one.account_names.map((name) => name || "deleted account");
+  return [...accounts, ...domains].join(", ") || "All users";
 }
 
 /** Every use is in the audit log before it takes effect. */
@@ -72,18 +72,18 @@ function Uses() {
   const uses = useQuery({ queryKey: ["proxies", "uses"], queryFn: () => api("get", "/audit", { query }) });
   return (
     <Stack gap="xs">
-      <Title order={2} size="h4">Last uses</Title>
+      <Title order={2} size="h4">Recent activity</Title>
       <Loaded query={uses}>
-        {(lines) => lines.length === 0 ? <Empty title="Nobody has acted as somebody else" /> : (
-          <Listing label="Last uses" rows={lines} rowKey={(line) => line.sequence}
+        {(lines) => lines.length === 0 ? <Empty title="No user has been impersonated" /> : (
+          <Listing label="Recent activity" rows={lines} rowKey={(line) => line.sequence}
             columns={[
-              { title: "Who", cell: (line) => line.who },
-              { title: "What", cell: (line) => line.text },
-              { title: "When", cell: (line) => when(line.at) },
+              { title: "Account", cell: (line) => line.who },
+              { title: "Action", cell: (line) => line.text },
+              { title: "Time", cell: (line) => when(line.at) },
             ]} />
         )}
       </Loaded>
-      <Text size="sm" c="dimmed">All of them are in the <Anchor component={Link} to="/audit" inherit>audit log</Anchor>.</Text>
+      <Text size="sm" c="dimmed">The full history is in the <Anchor component={Link} to="/audit" inherit>audit log</Anchor>.</Text>
     </Stack>
   );
 }

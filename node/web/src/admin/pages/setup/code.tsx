@@ -22,12 +22,12 @@ export function CodeStep({ state, onOpened }: { state: SetupState; onOpened: () 
     <form onSubmit={submit}>
       <Stack>
         <Title order={1} size="h2">Set up this node</Title>
-        <Text>This node has no settings yet. Its console shows a one-time code: type it here. Only one browser can do the set-up.</Text>
-        <TextInput label="Code from the console" value={code} onChange={(e) => setCode(e.currentTarget.value)} autoFocus required withAsterisk={false}
+        <Text>This node is not configured yet. Enter the one-time code shown on its console. Only one browser can run the setup wizard.</Text>
+        <TextInput label="Setup code" value={code} onChange={(e) => setCode(e.currentTarget.value)} autoFocus required withAsterisk={false}
           autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} classNames={{ input: "code" }} />
-        {Boolean(state.wait_seconds) && <Text size="sm" c="dimmed">After wrong codes the next attempt is possible in {state.wait_seconds} seconds.</Text>}
+        {Boolean(state.wait_seconds) && <Text size="sm" c="dimmed">An incorrect code was entered. You can try again in {state.wait_seconds} seconds.</Text>}
         <ProblemAlert error={open.error} />
-        <div><Button type="submit" loading={open.isPending}>Begin</Button></div>
+        <div><Button type="submit" loading={open.isPending}>Start setup</Button></div>
       </Stack>
     </form>
   );

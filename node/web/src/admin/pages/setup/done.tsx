@@ -5,23 +5,23 @@ import type { SetupDone } from "../../../shared/api/setup";
 export function DoneStep({ done }: { done: SetupDone }) {
   return (
     <Stack>
-      <Title order={1} size="h2">The node is set up</Title>
-      <Alert color="green" variant="light" role="status" title="Everything is stored">
-        This set-up is closed for good. The code is of no further use.
+      <Title order={1} size="h2">Setup is complete</Title>
+      <Alert color="green" variant="light" role="status" title="The configuration has been saved">
+        The setup wizard is now permanently disabled, and the setup code is no longer valid.
       </Alert>
-      {done.joined && <Alert color="green" variant="light" title="The directory is joined">This cluster is {done.joined}. Its accounts are being mapped.</Alert>}
-      {done.warnings.map((warning) => <Alert key={warning} color="yellow" variant="light" title="This is still to be done" className="wrap">{warning}</Alert>)}
+      {done.joined && <Alert color="green" variant="light" title="Joined the directory">This cluster has joined as {done.joined}. The directory’s accounts are being synchronised.</Alert>}
+      {done.warnings.map((warning) => <Alert key={warning} color="yellow" variant="light" title="Action required" className="wrap">{warning}</Alert>)}
       {done.next.length > 0 && (
         <div>
-          <Text fw={600}>What comes next</Text>
+          <Text fw={600}>Next steps</Text>
           <List>{done.next.map((step) => <List.Item key={step} className="wrap">{step}</List.Item>)}</List>
         </div>
       )}
       <Text>
-        Everybody’s mail is at <Anchor href={done.address}>{done.address}</Anchor>, and these pages are under <code>/admin</code> there. Until that name is known in the network’s DNS,
-        use the address that you used for the set-up.
+        Webmail is at <Anchor href={done.address}>{done.address}</Anchor>, and the admin console is at <code>/admin</code> on the same host. Until that host name resolves in your network’s DNS,
+        use the address that you used for the setup wizard.
       </Text>
-      <div><Button component="a" href="/admin/sign-on">Sign on</Button></div>
+      <div><Button component="a" href="/admin/sign-on">Sign in</Button></div>
     </Stack>
   );
 }

@@ -29,17 +29,17 @@ export function JoinStep({ answers, set, error }: StepProps) {
   const right = answers.known?.code === typed && typed !== "";
   return (
     <>
-      <Text>On a node of the cluster, “Invite a node” on the page Cluster or <code>posthouse cluster invite</code> makes a code. It works once.</Text>
-      <Textarea label="Code" value={answers.code} required autosize minRows={2} onChange={(e) => set({ ...answers, code: e.currentTarget.value })}
-        error={(code === typed && check.error?.message) || fieldError(error, "join")} description={right ? undefined : "Capital letters and spaces do not matter."}
+      <Text>To create a code, click “Invite a node” under System › Cluster on an existing node, or run <code>posthouse cluster invite</code> there. Each code can be used once.</Text>
+      <Textarea label="Invitation code" value={answers.code} required autosize minRows={2} onChange={(e) => set({ ...answers, code: e.currentTarget.value })}
+        error={(code === typed && check.error?.message) || fieldError(error, "join")} description={right ? undefined : "Case and spaces are ignored."}
         autoCapitalize="characters" autoComplete="off" spellCheck={false} classNames={{ input: "code" }} />
-      {right && <Text size="sm" c="green" role="status">The code is complete. This node will knock at {answers.known?.addresses.join(", ")}.</Text>}
-      <TextInput label="Host name of this node" description="The full name by which mail programs and browsers reach it, such as mail2.example.com"
+      {right && <Text size="sm" c="green" role="status">The code is complete. This node will connect to {answers.known?.addresses.join(", ")}.</Text>}
+      <TextInput label="Host name of this node" description="The fully qualified name that mail clients and browsers connect to, such as mail2.example.com"
         value={answers.host} required onChange={(e) => set(withHost(answers, e.currentTarget.value))}
         error={fieldError(error, "host")} autoCapitalize="none" spellCheck={false} />
-      <TextInput label="Site" description="Where it stands. Nodes of one site keep copies of each other’s mailboxes." placeholder="the site of the node that answers"
+      <TextInput label="Site" description="The location of this node. Nodes in the same site hold replicas of each other’s mailboxes." placeholder="Same as the contacted node"
         value={answers.site} maxLength={64} onChange={(e) => set({ ...answers, site: e.currentTarget.value })} error={fieldError(error, "site")} />
-      <Textarea label="Addresses of this node" description="Where other nodes reach it, one in each line with the port. Left empty, it finds them out." placeholder="10.1.0.2:4041"
+      <Textarea label="Addresses of this node" description="The addresses that other nodes connect to, one per line, including the port. Leave empty to detect them automatically." placeholder="10.1.0.2:4041"
         value={answers.links} autosize minRows={1} onChange={(e) => set({ ...answers, links: e.currentTarget.value })} error={fieldError(error, "links[0]")}
         autoCapitalize="none" spellCheck={false} />
     </>
@@ -48,14 +48,14 @@ export function JoinStep({ answers, set, error }: StepProps) {
 
 export function JoinSummaryStep({ answers }: StepProps) {
   const rows: [string, string][] = [
-    ["Joins through", answers.known?.addresses.join(", ") ?? ""],
+    ["Cluster addresses", answers.known?.addresses.join(", ") ?? ""],
     ["Host name", answers.host.trim()],
-    ["Site", answers.site.trim() || "as the node that answers"],
-    ["Addresses", lines(answers.links).join(", ") || "found out"],
+    ["Site", answers.site.trim() || "Same as the contacted node"],
+    ["Node addresses", lines(answers.links).join(", ") || "Detected automatically"],
   ];
   return (
     <>
-      <Text>Nothing has been written or sent so far. “Join now” shows the code to the cluster and makes this node one of it.</Text>
+      <Text>Nothing has been saved or sent yet. Click “Join now” to send the code to the cluster and add this node to it.</Text>
       <Table aria-label="Summary">
         <Table.Tbody>
           {rows.map(([label, value]) => (

@@ -15,7 +15,7 @@ const PART = 1 << 20;
 const TRIES = 60;
 const PAUSE = 2000;
 
-const shown = (point: Schemas["RestorePoint"]) => `${when(point.at)}: ${point.mailboxes} mailboxes, ${bytes(point.bytes)}${point.complete ? "" : ", not complete"}`;
+const shown = (point: Schemas["RestorePoint"]) => `${when(point.at)}: ${point.mailboxes} mailboxes, ${bytes(point.bytes)}${point.complete ? "" : ", incomplete"}`;
 
 /** The file or the place, and what opens it. Nothing is changed before "Restore now". */
 export function RestoreStep({ answers, set }: StepProps) {
@@ -29,17 +29,17 @@ export function RestoreStep({ answers, set }: StepProps) {
   const find = () => look.mutate(undefined, { onSuccess: ({ items }) => set({ ...answers, points: items, point: items[0]?.id ?? null }) });
   return (
     <>
-      <Text>This node becomes the first one of the domain, under the host name of the node that made the backup. All nodes of then must be off for good.</Text>
-      <Radio.Group label="Where the backup is" value={place ? "place" : "file"} onChange={(kind) => change({ place: kind === "place" ? NEW_PLACE : null })}>
-        <Group mt={4}><Radio value="file" label="In one file" /><Radio value="place" label="At the place of a plan" /></Group>
+      <Text>This node becomes the first node of the restored cluster and takes the host name of the node that made the backup. All nodes of the original cluster must be permanently shut down.</Text>
+      <Radio.Group label="Restore from" value={place ? "place" : "file"} onChange={(kind) => change({ place: kind === "place" ? NEW_PLACE : null })}>
+        <Group mt={4}><Radio value="file" label="Backup file" /><Radio value="place" label="Backup destination" /></Group>
       </Radio.Group>
       {place
         ? <PlaceFields value={place} onChange={(place) => change({ place })} noTrial />
-        : <FileInput label="Backup" placeholder="Choose the file" value={answers.backup} onChange={(backup) => change({ backup })} required clearable />}
-      <PasswordInput label="Its passphrase" value={passphrase} required onChange={(e) => change({ passphrase: e.currentTarget.value })} autoComplete="off" />
-      {place && <Group><Button variant="default" loading={look.isPending} onClick={find}>Look for restore points</Button></Group>}
+        : <FileInput label="File" placeholder="Select a file" value={answers.backup} onChange={(backup) => change({ backup })} required clearable />}
+      <PasswordInput label="Backup passphrase" value={passphrase} required onChange={(e) => change({ passphrase: e.currentTarget.value })} autoComplete="off" />
+      {place && <Group><Button variant="default" loading={look.isPending} onClick={find}>Find restore points</Button></Group>}
       <ProblemAlert error={look.error} />
-      {points?.length === 0 && <Text role="status">No backup was made to its end there.</Text>}
+      {points?.length === 0 && <Text role="status">This destination contains no finished backup.</Text>}
       {points && point !== null && (
         <NativeSelect label="Restore point" value={String(point)} data={points.map((one) => ({ value: String(one.id), label: shown(one) }))}
           onChange={(e) => set({ ...answers, point: Number(e.currentTarget.value) })} />
@@ -51,8 +51,8 @@ export function RestoreStep({ answers, set }: StepProps) {
 export function Restoring({ percent }: { percent: number }) {
   return (
     <div role="status">
-      <Progress value={percent} aria-label="Restored" />
-      <Text size="sm" mt={4}>{Math.floor(percent)} % are restored. Keep this page open.</Text>
+      <Progress value={percent} aria-label="Restore progress" />
+      <Text size="sm" mt={4}>{Math.floor(percent)} % restored. Keep this page open.</Text>
     </div>
   );
 }
@@ -70,7 +70,7 @@ async function patiently<T>(method: string, path: string, body?: Blob): Promise<
   }
 }
 
-const NEXT = ["Sign on with an account of the domain, as it was then.", "Let the other machines of then stay off, and invite new nodes on the page Cluster."];
+const NEXT = ["Sign in with an account and password that were valid at the time of the backup.", "Keep the nodes of the original cluster shut down, and invite new nodes under System › Cluster."];
 
 /** The node fetches the point itself, and answers each question after two seconds at most. */
 async function restorePoint({ place, passphrase, points, point }: Answers, told: (percent: number) => void): Promise<SetupDone> {
@@ -80,15 +80,15 @@ async function restorePoint({ place, passphrase, points, point }: Answers, told:
     state = await patiently<SetupFetching>("get", "/setup/restore/point");
     told((100 * state.bytes) / all);
   }
-  const warnings = state.lost.slice(0, 20).map((what) => `Missing or damaged at the place: ${what}`);
-  return { done: true, address: `https://${state.host}/`, warnings, next: [...NEXT, "Take the plans over on the page Backup: until then no backups are made."] };
+  const warnings = state.lost.slice(0, 20).map((what) => `Missing or damaged at the backup destination: ${what}`);
+  return { done: true, address: `https://${state.host}/`, warnings, next: [...NEXT, "Take over the backup jobs under System › Backup. No backups run until you do."] };
 }
 
 /** Sends the backup in parts, which the node reads as they come; `told` hears how much it has. */
 export async function restore(answers: Answers, told: (percent: number) => void): Promise<SetupDone> {
   if (answers.place) return restorePoint(answers, told);
   const file = answers.backup;
-  if (!file) throw new Error("no file was chosen");
+  if (!file) throw new Error("no backup file was selected");
   const begin: SetupRestore = { passphrase: answers.passphrase, size: file.size };
   let state = await request<SetupRestored>("post", "/setup/restore", begin);
   while (!state.host) {

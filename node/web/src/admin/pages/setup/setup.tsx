@@ -15,7 +15,7 @@ import { Wizard } from "./wizard";
 
 /** The set-up of a node that has no settings yet. */
 export function SetupPage() {
-  useDocumentTitle("Set-up – Posthouse");
+  useDocumentTitle("Setup – Posthouse");
   const queries = useQueryClient();
   const [done, setDone] = useState<SetupDone | null>(null);
   const state = useQuery({ queryKey: ["setup"], queryFn: () => request<SetupState>("get", "/setup") });

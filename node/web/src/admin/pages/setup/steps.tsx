@@ -12,11 +12,11 @@ import type { StepProps } from "./wizard";
 export function ChoiceStep({ answers, set }: StepProps) {
   return (
     <Radio.Group value={answers.choice} onChange={(choice) => set({ ...answers, choice: CHOICES.find((one) => one === choice) ?? "new_domain" })}
-      aria-label="What this node becomes">
+      aria-label="Setup type">
       <Stack>
-        <Radio value="new_domain" label="The first node of a new domain" description="Make a mail domain with its first administrator." />
-        <Radio value="join" label="A further node of a cluster" description="Join with an invitation: a code that a running node makes." />
-        <Radio value="restore" label="A node restored from a backup" description="Bring a domain back whose machines are gone." />
+        <Radio value="new_domain" label="New installation" description="Create a mail domain and its first administrator." />
+        <Radio value="join" label="Join an existing cluster" description="Use an invitation code created on a running node." />
+        <Radio value="restore" label="Restore from a backup" description="Recover an installation after all its nodes were lost." />
       </Stack>
     </Radio.Group>
   );
@@ -25,17 +25,17 @@ export function ChoiceStep({ answers, set }: StepProps) {
 export function NamesStep({ answers, set, error }: StepProps) {
   return (
     <>
-      <TextInput label="Mail domain" description="What stands behind the @ of addresses, such as example.com" value={answers.mail_domain} required
+      <TextInput label="Mail domain" description="The part of an email address after the @, such as example.com" value={answers.mail_domain} required
         onChange={(e) => set(withDomain(answers, e.currentTarget.value))} error={fieldError(error, "mail_domain")}
         autoCapitalize="none" spellCheck={false} />
-      <TextInput label="Host name of this node" description="The full name by which mail programs and browsers reach it, such as mail.example.com"
+      <TextInput label="Host name of this node" description="The fully qualified name that mail clients and browsers connect to, such as mail.example.com"
         value={answers.host} required onChange={(e) => set(withHost(answers, e.currentTarget.value))}
         error={fieldError(error, "host")} autoCapitalize="none" spellCheck={false} />
     </>
   );
 }
 
-const RESULTS = { warning: ["yellow", "look at it"], failed: ["red", "failed"] } as const;
+const RESULTS = { warning: ["yellow", "warning"], failed: ["red", "failed"] } as const;
 
 /** What needs attention first; what is good as a short list. */
 function Checks({ checks }: { checks: SetupCheck[] }) {
@@ -52,7 +52,7 @@ function Checks({ checks }: { checks: SetupCheck[] }) {
         ),
       )}
       {good.length > 0 && (
-        <Alert color="green" variant="light" title={good.length === checks.length ? "Everything is good" : "Good"}>
+        <Alert color="green" variant="light" title={good.length === checks.length ? "All checks passed" : "Passed"}>
           <List size="sm">
             {good.map((check, index) => (
               <List.Item key={`${index}-${check.name}`} className="wrap">{check.title}: {check.detail}</List.Item>
@@ -76,7 +76,7 @@ export function ChecksStep({ answers, set }: StepProps) {
   }, [needed, mutate]);
   return (
     <Stack aria-live="polite">
-      <Text>Whether this machine can do its work. What is only to be looked at can be mended later.</Text>
+      <Text>The wizard checks whether this machine is ready to run the server. You can resolve warnings later.</Text>
       {run.isPending && <Group role="status"><Loader size="sm" /><Text>Checking …</Text></Group>}
       <ProblemAlert error={run.error} />
       {answers.checks && <Checks checks={answers.checks} />}
@@ -88,8 +88,8 @@ export function ChecksStep({ answers, set }: StepProps) {
 export function AdministratorStep({ answers, set, error }: StepProps) {
   return (
     <>
-      <Text>Who administers this domain. An ordinary account with full rights and a mailbox; more can be added later.</Text>
-      <TextInput label="Login name" value={answers.name} required onChange={(e) => set({ ...answers, name: e.currentTarget.value })}
+      <Text>The first administrator is a regular user with a mailbox and full administrator rights. You can add more administrators later.</Text>
+      <TextInput label="Username" value={answers.name} required onChange={(e) => set({ ...answers, name: e.currentTarget.value })}
         error={fieldError(error, "administrator.name")} autoCapitalize="none" spellCheck={false} autoComplete="username" />
       <TextInput label="Full name" value={answers.display_name} onChange={(e) => set({ ...answers, display_name: e.currentTarget.value })} />
       <div>
@@ -97,16 +97,16 @@ export function AdministratorStep({ answers, set, error }: StepProps) {
           error={fieldError(error, "administrator.password")} autoComplete="new-password" />
         <PasswordStrength password={answers.password} name={answers.name} />
       </div>
-      <PasswordInput label="Password again" value={answers.again} required onChange={(e) => set({ ...answers, again: e.currentTarget.value })}
-        error={answers.again !== "" && answers.again !== answers.password ? "Not the same as above" : undefined} autoComplete="new-password" />
+      <PasswordInput label="Confirm password" value={answers.again} required onChange={(e) => set({ ...answers, again: e.currentTarget.value })}
+        error={answers.again !== "" && answers.again !== answers.password ? "Does not match the password above" : undefined} autoComplete="new-password" />
     </>
   );
 }
 
 function directoryLabel({ directoryBy, directory }: StepProps["answers"]): string {
-  if (directoryBy === "none") return "none";
+  if (directoryBy === "none") return "None";
   const domain = directory.directory_domain.trim();
-  return directoryBy === "join" ? `joins ${domain}` : `reads ${domain}`;
+  return directoryBy === "join" ? `Join ${domain}` : `Synchronise accounts from ${domain}`;
 }
 
 export function SummaryStep({ answers }: StepProps) {
@@ -118,7 +118,7 @@ export function SummaryStep({ answers }: StepProps) {
   ];
   return (
     <>
-      <Text>Nothing has been written so far. “Set up now” stores all of this in one step.</Text>
+      <Text>Nothing has been saved yet. Click “Set up now” to apply all these settings in one step.</Text>
       <Table aria-label="Summary">
         <Table.Tbody>
           {rows.map(([label, value]) => (

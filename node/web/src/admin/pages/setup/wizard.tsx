@@ -25,12 +25,12 @@ export interface StepProps {
   error: unknown;
 }
 
-const CHOICE: Step = { title: "What this node becomes", missing: () => "", content: (props) => <ChoiceStep {...props} /> };
+const CHOICE: Step = { title: "Setup type", missing: () => "", content: (props) => <ChoiceStep {...props} /> };
 const CHECKS: Step = { title: "Checks", missing: missing.checks, content: (props) => <ChecksStep {...props} /> };
 
 const NEW_DOMAIN: Step[] = [
   CHOICE,
-  { title: "Names", missing: missing.names, content: (props) => <NamesStep {...props} /> },
+  { title: "Domain and host name", missing: missing.names, content: (props) => <NamesStep {...props} /> },
   CHECKS,
   { title: "First administrator", missing: missing.administrator, content: (props) => <AdministratorStep {...props} /> },
   { title: "Directory", missing: missing.directory, content: (props) => <DirectoryStep {...props} /> },
@@ -98,7 +98,7 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
       <Stack>
         <div>
           <Text size="sm" c="dimmed">Step {at + 1} of {steps.length}</Text>
-          <Progress value={((at + 1) / steps.length) * 100} size="xs" mt={4} aria-label="Progress of the set-up" />
+          <Progress value={((at + 1) / steps.length) * 100} size="xs" mt={4} aria-label="Setup progress" />
         </div>
         <Title order={1} size="h2" ref={heading} tabIndex={-1}>{step.title}</Title>
         {step.content({ answers, set, error: apply.error })}
@@ -108,7 +108,7 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
         {apply.isPending && answers.choice === "restore" && <Restoring percent={percent} />}
         {last && apply.error instanceof Problem && apply.error.code === "directory" && (
           <Stack gap="xs" align="flex-start">
-            <Text>Nothing was made. Go back and correct it, or make the domain now and join the directory later, on the page Membership.</Text>
+            <Text>Nothing was created. Go back and correct the directory settings, or finish the setup now and join later under Authentication › Active Directory join.</Text>
             <Button variant="default" onClick={() => apply.mutate({ ...answers, directoryBy: "none" })}>Set up without the directory</Button>
           </Stack>
         )}
