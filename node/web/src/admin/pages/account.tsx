@@ -9,6 +9,6 @@ export function AccountPage() {
   const navigate = useNavigate();
   return (
     <Account signedOff={() => { change(null); return navigate({ to: "/sign-on" }); }}
-      about={<><Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor> · <Anchor component={Link} to="/sharing">Shared mail and delegates</Anchor></>} />
+      about={<><Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor> · <Anchor component={Link} to="/sharing">Sharing and delegates</Anchor></>} />
   );
 }
