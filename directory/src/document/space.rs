@@ -26,8 +26,7 @@ macro_rules! document_spaces {
                 match self { $(Self::$name => $key,)* }
             }
 
-            /// The noun for a document of this space in the audit log and in error messages.
-            /// Nothing is looked up by it.
+            /// The noun for a document of this space in error messages.
             pub const fn label(self) -> &'static str {
                 match self { $(Self::$name => $label,)* }
             }
@@ -51,7 +50,7 @@ document_spaces! {
     /// certificates. Key: account id, then credential id, 16 bytes each.
     Credential: "credential", "credential", 4, Account;
     /// Mapping options of a source in addition to its [`crate::SourceSpec`]. Key: source.
-    SourceOptions: "source options", "source options", 4, Source;
+    SourceOptions: "source options", "directory mapping", 4, Source;
     /// The handling of leavers' mail. Key: account, or domain for the domain's policy.
     LeaverPolicy: "leaver policy", "leaver policy", 4, Account;
     /// Templates for new users. Key: template id.
@@ -61,45 +60,45 @@ document_spaces! {
     /// Rules that restrict the networks from which a service may be used. Key: rule id.
     AccessRule: "access rule", "access rule", 4, Nothing;
     /// The right to act as another user. Key: account.
-    Proxy: "proxy right", "proxy right", 4, Account;
+    Proxy: "proxy right", "service account permission", 4, Account;
     /// The [`crate::MailLimits`] of a user or of a group's members. Key: account.
     MailLimits: "mail limit", "mail limit", 6, Account;
     /// The pending mailbox transfer of a user who is being removed. Key: account.
-    MailboxTransfer: "removal", "removal", 6, Account;
+    MailboxTransfer: "removal", "mailbox transfer", 6, Account;
     /// A group's [`crate::SendAs`] permission. Key: account.
-    SendAs: "right to send as a group", "right to send as a group", 7, Account;
+    SendAs: "right to send as a group", "Send As permission", 7, Account;
     /// The [`crate::SourceAttributes`] of a mapped account. Key: account.
-    SourceAttributes: "mail rule of the directory", "mail rule of the directory", 8, Account;
+    SourceAttributes: "mail rule of the directory", "set of directory mail attributes", 8, Account;
     /// The [`crate::SenderRestrictions`] that an administrator set. Key: account.
-    SenderRestrictions: "rule who may write", "rule who may write", 8, Account;
+    SenderRestrictions: "rule who may write", "sender restriction", 8, Account;
     /// Relay hosts for outbound mail ([`crate::Relay`]). Key: sender domain, or the nil UUID for
     /// the default.
-    Relay: "relay host", "relay host", 9, Nothing;
+    Relay: "relay host", "smart host", 9, Nothing;
     /// The server that hosts a split domain's other recipients ([`crate::Relay`]). Key: domain.
-    SplitDomain: "server for other recipients", "server for other recipients", 9, Nothing;
+    SplitDomain: "server for other recipients", "split-domain server", 9, Nothing;
     /// Sender allow and block lists. Key: account, domain, or the nil UUID for the global lists.
-    SenderList: "list of senders", "list of senders", 9, Account;
+    SenderList: "list of senders", "sender allow and block list", 9, Account;
     /// The administrator's rules for inbound mail. Key: the nil UUID.
     MailRules: "list of mail rules", "list of mail rules", 9, Nothing;
     /// Sieve scripts. Key: account, domain or the nil UUID for global scripts, then script id, 16
     /// bytes each.
-    SieveScript: "mail script", "mail script", 9, Account;
+    SieveScript: "mail script", "Sieve script", 9, Account;
     /// Named network groups. Key: name.
-    Networks: "group of networks", "group of networks", 9, Nothing;
+    Networks: "group of networks", "network group", 9, Nothing;
     /// Named time ranges ([`crate::TimeRange`]). Key: name.
-    Times: "group of times", "group of times", 9, Nothing;
+    Times: "group of times", "schedule", 9, Nothing;
     /// Servers that are polled with ETRN ([`crate::EtrnServer`]). Key: entry id.
-    EtrnServer: "server where mail waits", "server where mail waits", 9, Nothing;
+    EtrnServer: "server where mail waits", "server for ETRN polling", 9, Nothing;
     /// Folder shares ([`crate::Share`]). Key: owner, folder id (8 bytes), then grantee.
     Share: "shared folder", "shared folder", 10, Account;
     /// The store that holds a resource's calendar, unless it is the first store. Key: account.
-    RoomStore: "store of a room", "store of a room", 10, Account;
+    RoomStore: "store of a room", "room store assignment", 10, Account;
     /// Delegations ([`crate::Delegate`]). Key: owner, then delegate.
-    Delegate: "deputy", "deputy", 10, Account;
+    Delegate: "deputy", "delegate", 10, Account;
     /// Subscriptions to other users' folders. Key: viewer, folder id (8 bytes), then owner.
     Subscription: "subscription", "subscription", 10, Account;
     /// A resource's [`crate::BookingPolicy`]. Key: account.
-    Booking: "rule for booking", "rule for booking", 10, Account;
+    Booking: "rule for booking", "booking policy", 10, Account;
     /// Calendars that can be read without authentication ([`crate::Publication`]). Key: owner, then
     /// folder id (8 bytes).
     Publication: "published calendar", "published calendar", 10, Account;
@@ -109,26 +108,26 @@ document_spaces! {
     /// A user's webmail preferences. Key: account.
     Preferences: "preference", "preference", 11, Account;
     /// Webmail branding and user permissions. Key: domain, or the nil UUID for the global settings.
-    Appearance: "look of the pages", "look of the pages", 11, Nothing;
+    Appearance: "look of the pages", "webmail appearance setting", 11, Nothing;
     /// Retention policies ([`crate::RetentionPolicy`]). Key: account, domain, or the nil UUID for
     /// the global policy.
-    Retention: "rule for keeping mail", "rule for keeping mail", 12, Account;
+    Retention: "rule for keeping mail", "retention policy", 12, Account;
     /// The mailboxes of removed users ([`crate::RetainedMailbox`]). Key: the former account id.
-    RetainedMailbox: "kept mailbox", "kept mailbox", 12, Nothing;
+    RetainedMailbox: "kept mailbox", "retained mailbox", 12, Nothing;
     /// The archive's scope, retention periods and location. Key: the nil UUID for the rules,
     /// otherwise an entry id.
-    Archive: "rule of the archive", "rule of the archive", 12, Nothing;
+    Archive: "rule of the archive", "mail archive setting", 12, Nothing;
     /// Holds on mail that must not be erased. Key: hold id.
-    Hold: "hold", "hold", 12, Nothing;
+    Hold: "hold", "legal hold", 12, Nothing;
     /// The right to search the archive. Key: account.
-    ArchiveRight: "right to search the archive", "right to search the archive", 12, Account;
+    ArchiveRight: "right to search the archive", "permission to search the archive", 12, Account;
     /// Backup targets and schedules. Key: plan id.
-    BackupPlan: "plan for backups", "plan for backups", 12, Nothing;
+    BackupPlan: "plan for backups", "backup job", 12, Nothing;
     /// Migrations from another server or from files. Key: migration id, then the id of a migration
     /// user.
-    Migration: "move from elsewhere", "move from elsewhere", 12, Nothing;
+    Migration: "move from elsewhere", "migration", 12, Nothing;
     /// Users whose mail is still routed to the other server of a split domain. Key: account.
-    NotSwitched: "way of mail to the old server", "way of mail to the old server", 12, Account;
+    NotSwitched: "way of mail to the old server", "pre-cutover mail route", 12, Account;
 }
 
 impl DocumentSpace {

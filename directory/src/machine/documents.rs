@@ -24,7 +24,8 @@ impl CommandContext<'_> {
         key: Vec<u8>,
         value: Option<String>,
     ) -> CommandResult<()> {
-        let label = space.label();
+        // Audit entries are replicated state, so they use the key, which no release may reword.
+        let (label, noun) = (space.label(), space.key());
         if key.len() > MAX_KEY_LEN || value.as_ref().is_some_and(|text| text.len() > MAX_VALUE_LEN)
         {
             let text =
@@ -42,7 +43,7 @@ impl CommandContext<'_> {
                 self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?;
                 let owner = self.owner_suffix(space, &key)?;
                 self.audit(format!(
-                    "{} a {label}{owner}",
+                    "{} a {noun}{owner}",
                     if present { "changed" } else { "added" }
                 ));
             }
@@ -50,7 +51,7 @@ impl CommandContext<'_> {
                 let sql = "delete from document where space = ? and key = ?";
                 self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
                 let owner = self.owner_suffix(space, &key)?;
-                self.audit(format!("removed a {label}{owner}"));
+                self.audit(format!("removed a {noun}{owner}"));
                 if let (DocumentSpace::RetainedMailbox, Ok(id)) =
                     (space, uuid::Uuid::from_slice(&key))
                 {
