@@ -237,7 +237,7 @@ impl AuthState {
         metrics::counter!("posthouse_auth_accepted_total", "mechanism" => mechanism).increment(1);
         tracing::info!(
             target: "security", service = origin.service.kerberos_name(), address = %origin.address,
-            mechanism, name = %escaped(&identity.account.name), "signed on"
+            mechanism, name = %escaped(&identity.account.name), "login succeeded"
         );
         // The last login belongs to the user who authenticated, not to the owner of the mailbox.
         let authenticated = identity.proxy_user.as_ref().unwrap_or(&identity.account);
@@ -278,7 +278,7 @@ impl AuthState {
         .increment(1);
         tracing::warn!(
             target: "security", service, address = %origin.address, mechanism, name = %name,
-            reason = %escaped(&reason.to_string()), "sign-on refused"
+            reason = %escaped(&reason.to_string()), "login failed"
         );
         self.failures.push(FailureRecord {
             at: now,

@@ -171,7 +171,7 @@ impl Authenticator {
         code: Option<String>,
     ) -> Result<Identity, AuthError> {
         if !attempt.origin.tls {
-            let reason = AuthError::NotAvailable("a password without TLS".to_owned());
+            let reason = AuthError::NotAvailable("password authentication without TLS".to_owned());
             let failure = LoginFailure::new(reason, &attempt.name, None);
             return Err(self.inner.record_failure(failure, Mechanism::Password, &attempt.origin));
         }
@@ -206,7 +206,8 @@ impl Authenticator {
         let access = (&*inner.admission.rules(), Service::Http, address);
         let validated = inner.validate_session(&grant, access);
         let account = validated.inspect_err(|cause| {
-            tracing::info!(target: "security", account = ?grant.account.0, %address, cause = ?cause.to_string(), "a web session is over");
+            tracing::info!(target: "security", account = ?grant.account.0, %address, cause = ?cause.to_string(),
+                "web session ended");
         });
         let account = account.ok()?;
         let rights = inner.directory.rights(account.id);
@@ -252,7 +253,8 @@ impl Authenticator {
     /// Ends a web session.
     pub async fn end_session(&self, token: &str) {
         if let Err(error) = self.inner.sessions.end(token, self.inner.now()).await {
-            tracing::warn!(target: "warning", %error, "a web session has ended on this node only");
+            tracing::warn!(target: "warning", %error,
+                "cannot replicate the end of a web session; it has ended on this node only");
         }
     }
 
@@ -264,7 +266,8 @@ impl Authenticator {
         if self.inner.has_keytab() {
             Ok(entries)
         } else {
-            Err("the keytab is stored, but the Kerberos library refuses it; see the log".to_owned())
+            Err("the keytab was stored, but the Kerberos library rejected it; see the log"
+                .to_owned())
         }
     }
 
@@ -314,7 +317,8 @@ impl Authenticator {
         let ciphertext = self.inner.directory.secret(name)?;
         let secret = self.inner.vault.unseal(name, &ciphertext);
         if secret.is_none() {
-            tracing::error!(target: "error", name, "a secret was sealed with another vault key");
+            tracing::error!(target: "error", name,
+                "cannot decrypt a secret that was encrypted with a different vault key");
         }
         secret
     }
@@ -346,7 +350,7 @@ impl Authenticator {
             }
         };
         if let Some(subject) = subject {
-            let actor = Actor::System("lock-out".to_owned());
+            let actor = Actor::System("lockout".to_owned());
             if let LockoutSubject::Account(account) = subject {
                 self.inner.upstream.reset(account).await;
                 let codes = LockoutSubject::SecondFactor(account);

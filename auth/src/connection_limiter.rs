@@ -27,7 +27,7 @@ pub enum ConnectionLimitError {
     #[error("too many connections from this address")]
     AddressFull,
     /// The user has reached the per-user connection limit.
-    #[error("too many connections of this user")]
+    #[error("too many connections for this user")]
     UserFull,
 }
 

@@ -9,13 +9,13 @@ use crate::{DirectoryAuthError, NtlmError};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 pub enum AuthError {
     /// The password is wrong. The client cannot distinguish this from an unknown user.
-    #[error("wrong name or password")]
+    #[error("incorrect user name or password")]
     WrongPassword,
     /// No user has this name.
     #[error("no such user")]
     UnknownUser,
     /// The credential is valid, but its principal or name maps to no account.
-    #[error("nobody in the directory is {0}")]
+    #[error("no account matches {0}")]
     NotMapped(String),
     /// The account is disabled, locally or in the external directory.
     #[error("the account is disabled: {0}")]
@@ -30,28 +30,28 @@ pub enum AuthError {
     #[error("locked out: {0}")]
     LockedOut(String),
     /// The mechanism is not offered on this connection, for example because it requires TLS.
-    #[error("{0} is not available here")]
+    #[error("{0} is not available on this connection")]
     NotAvailable(String),
     /// The client's message is malformed.
     #[error("the client sent a malformed message: {0}")]
     Malformed(String),
     /// The clock skew is too great. The field describes it.
-    #[error("the clocks differ too much: {0}")]
+    #[error("clock skew too great: {0}")]
     ClockSkew(String),
     /// The ticket is for another service.
     #[error("the ticket is for {0}")]
     WrongService(String),
     /// The key that the ticket needs is not in the keytab (kvno, enctype, name).
-    #[error("no key for the ticket: {0}")]
+    #[error("no matching key for the ticket: {0}")]
     NoKey(String),
     /// The Kerberos ticket has expired or is not yet valid.
-    #[error("the ticket is not valid now: {0}")]
+    #[error("the ticket has expired or is not yet valid: {0}")]
     TicketTime(String),
     /// The channel bindings do not match, which indicates a man in the middle.
     #[error("channel bindings do not match")]
     ChannelBinding,
     /// The Kerberos authenticator has been used before, which indicates a replayed login.
-    #[error("the authenticator was used before")]
+    #[error("the Kerberos authenticator was replayed")]
     Replay,
     /// The directory is unavailable, for example because no domain controller responded.
     #[error("the directory is not available: {0}")]
@@ -60,38 +60,38 @@ pub enum AuthError {
     #[error("the ticket's session key is weak: {0}")]
     WeakEncryption(String),
     /// The client certificate is missing or not trusted.
-    #[error("the client's certificate is not accepted: {0}")]
+    #[error("the client certificate was rejected: {0}")]
     Certificate(String),
     /// The OAUTHBEARER token was rejected.
-    #[error("the token is not accepted: {0}")]
+    #[error("the access token was rejected: {0}")]
     Token(String),
     /// The credential that the mechanism needs is not stored for this user.
-    #[error("there are no {0} of this user here")]
+    #[error("no {0} are stored for this user")]
     NotKept(String),
     /// The client may not act as the requested authorization identity.
-    #[error("may not act as {0}")]
+    #[error("not authorised to act as {0}")]
     NotAuthorized(String),
     /// A rule denies the service to this user from this address. The field describes the rule.
     #[error("{0}")]
     NotAllowedHere(String),
     /// The password is correct, but the second factor code is missing.
-    #[error("the code of the second factor is wanted")]
+    #[error("a two-factor authentication code is required")]
     SecondFactorWanted,
     /// The second factor code is wrong or has already been used.
-    #[error("the code of the second factor is wrong")]
+    #[error("the two-factor authentication code is incorrect")]
     SecondFactorWrong,
     /// The account has a second factor, so only app passwords and Kerberos work outside the web UI.
-    #[error("the account has a second factor; an application password is needed here")]
+    #[error("the account uses two-factor authentication, so an app password is required")]
     AppPasswordNeeded,
     /// The old password is correct, but the new one was rejected. The field holds the message for
     /// the user.
-    #[error("the new password is not taken: {0}")]
+    #[error("the new password was rejected: {0}")]
     NewPassword(String),
     /// The client cancelled the exchange.
     #[error("cancelled by the client")]
     Cancelled,
     /// Too many logins are being verified at once. The client can retry later.
-    #[error("too many sign-ons at once")]
+    #[error("too many concurrent sign-in attempts")]
     Busy,
     /// An error that is specific to NTLM.
     #[error(transparent)]
@@ -118,16 +118,17 @@ impl AuthError {
             Self::DirectoryDown(_)
             | Self::Busy
             | Self::Directory(DirectoryAuthError::NotLookedAt(_)) => {
-                "sign-on is not available at the moment, try again later"
+                "authentication is temporarily unavailable, try again later"
             }
-            Self::NotAvailable(_) => "this mechanism is not available, or not without TLS",
-            Self::Malformed(_) => "malformed sign-on",
+            Self::NotAvailable(_) => "this mechanism is not available or requires TLS",
+            Self::Malformed(_) => "malformed authentication request",
             Self::Cancelled => "cancelled",
             // Only a client that knows the password gets this far.
             Self::PasswordExpired => {
-                "the password has expired or must be changed: change it on the web pages first"
+                "the password has expired or must be changed: sign in with a web browser to \
+                 change it"
             }
-            _ => "sign-on failed",
+            _ => "authentication failed",
         }
     }
 

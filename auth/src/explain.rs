@@ -34,7 +34,7 @@ impl Explanation {
 /// Returns all causes as a Markdown table for the guide.
 #[cfg(test)]
 pub(crate) fn causes_markdown() -> String {
-    let mut out = String::from("| code | what it means | what to do |\n| --- | --- | --- |\n");
+    let mut out = String::from("| Code | Meaning | Remedy |\n| --- | --- | --- |\n");
     for cause in FailureCause::ALL {
         let (sentence, remedy) = cause.description_and_remedy();
         out += &format!("| `{}` | {sentence} | {remedy} |\n", cause.code());
@@ -54,7 +54,7 @@ pub(crate) fn reason(reason: &AuthError) -> Explanation {
     let mut explanation = Explanation::default();
     explanation.add(FailureCause::from_error(reason));
     if let AuthError::Directory(DirectoryAuthError::NotLookedAt(text)) = reason {
-        explanation.findings.push(format!("It says: {text}."));
+        explanation.findings.push(format!("Reason: {text}."));
     }
     explanation
 }
@@ -80,7 +80,7 @@ pub(crate) fn ticket(
     explanation.findings.push(info.to_string());
     match reason {
         AuthError::NoKey(text) | AuthError::Kerberos(text) => {
-            explanation.findings.push(format!("The Kerberos library says: {}.", escaped(text)));
+            explanation.findings.push(format!("The Kerberos library reported: {}.", escaped(text)));
             explanation.findings.push(describe_keytab(&info, service_ctx));
         }
         AuthError::WrongService(_) => {
@@ -153,7 +153,7 @@ fn describe_keytab(info: &ticket::TicketInfo, service_ctx: &ServiceContext<'_>) 
         service_ctx.keytab.iter().filter(|entry| info.matches_principal(entry)).collect();
     let shown = if named.is_empty() { service_ctx.keytab.iter().collect() } else { named };
     let words: Vec<_> = shown.iter().take(MAX_LISTED_ENTRIES).map(ToString::to_string).collect();
-    format!("The keytab has: {}.", words.join("; "))
+    format!("The keytab contains: {}.", words.join("; "))
 }
 
 impl std::fmt::Display for ticket::TicketInfo {

@@ -31,13 +31,13 @@ pub struct KdcRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KdcProxyError {
     /// The wrapper does not conform to MS-KKDCP or has trailing data.
-    #[error("this is no KDC-PROXY-MESSAGE")]
+    #[error("the request is not a KDC-PROXY-MESSAGE")]
     Malformed,
     /// The Kerberos message is empty or too long, or its length prefix is wrong.
-    #[error("the Kerberos message has not the length that it says")]
+    #[error("the Kerberos message does not match its length prefix")]
     Length,
     /// The message is neither a ticket request nor a password change. No other type is forwarded.
-    #[error("this kind of Kerberos message is not passed on")]
+    #[error("this type of Kerberos message is not forwarded")]
     Kind,
 }
 

@@ -241,14 +241,14 @@ pub const MECHANISMS: &[MechanismSpec] = &[
 /// Returns the mechanism table as Markdown for the documentation.
 pub fn mechanisms_markdown() -> String {
     let mut out =
-        String::from("| mechanism | offered by | TLS | keytab |\n| --- | --- | --- | --- |\n");
-    let needed = |needed| if needed { "needed" } else { "" };
+        String::from("| Mechanism | Offered by | TLS | Keytab |\n| --- | --- | --- | --- |\n");
+    let needed = |needed| if needed { "required" } else { "" };
     for spec in MECHANISMS {
         let services: Vec<_> = spec.services.iter().map(|service| service.title()).collect();
         let tls = needed(spec.needs_tls);
         let keytab = match spec.mechanism {
             // These mechanisms can carry NTLM instead of Kerberos.
-            Mechanism::GssSpnego | Mechanism::Negotiate => "needed, but for NTLM",
+            Mechanism::GssSpnego | Mechanism::Negotiate => "required, except for NTLM",
             _ => needed(spec.needs_keytab),
         };
         out += &format!("| {} | {} | {tls} | {keytab} |\n", spec.name, services.join(", "));

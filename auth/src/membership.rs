@@ -170,7 +170,8 @@ impl Membership {
             if !uploaded.entries.is_empty()
                 && uploaded.entries.iter().all(|entry| ours(&entry.realm))
             {
-                let text = "all its keys are of realms whose keys this cluster makes itself";
+                let text = "the keytab contains only keys for realms whose keys this cluster \
+                     manages itself";
                 return Err(MembershipError::BadKeytab(text.to_owned()));
             }
             let merged = match machines.is_empty() {

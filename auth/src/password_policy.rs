@@ -27,11 +27,11 @@ pub fn password_problem(password: &str, names: &[&str]) -> Option<&'static str> 
     } else if password.len() > MAX_BYTES {
         Some("the password is longer than 1,024 bytes")
     } else if password.chars().any(char::is_control) {
-        Some("the password has control characters")
+        Some("the password contains control characters")
     } else if distinct.len() < MIN_DISTINCT_CHARS {
         Some("the password has too few different characters")
     } else if names.iter().any(|name| name.len() > 3 && folded.contains(&name.to_lowercase())) {
-        Some("the password contains the name")
+        Some("the password contains the user's name")
     } else {
         None
     }
@@ -70,27 +70,33 @@ impl PasswordPolicy {
         if let Some(problem) = password_problem(password, names) {
             return Some(problem.to_owned());
         }
-        (count_character_classes(password) < self.classes)
-            .then(|| format!("the password needs {} of these: {CHARACTER_CLASSES}", self.classes))
+        (count_character_classes(password) < self.classes).then(|| {
+            format!(
+                "the password needs {} of these character types: {CHARACTER_CLASSES}",
+                self.classes
+            )
+        })
     }
 
     /// Returns the requirements as phrases for a user who is choosing a password.
     pub fn requirements(&self) -> Vec<String> {
-        let mut phrases =
-            vec![format!("at least {} characters", self.min_length), "not your name".to_owned()];
+        let mut phrases = vec![
+            format!("at least {} characters", self.min_length),
+            "not containing your name".to_owned(),
+        ];
         if self.classes > 1 {
-            phrases.push(format!("{} of these: {CHARACTER_CLASSES}", self.classes));
+            phrases.push(format!("{} of these character types: {CHARACTER_CLASSES}", self.classes));
         }
         match self.history {
             0 => {}
-            1 => phrases.push("not the present one".to_owned()),
-            many => phrases.push(format!("none of your last {many}")),
+            1 => phrases.push("different from your current password".to_owned()),
+            many => phrases.push(format!("different from your last {many} passwords")),
         }
         phrases
     }
 }
 
-const CHARACTER_CLASSES: &str = "small letters, capitals, digits, other characters";
+const CHARACTER_CLASSES: &str = "lower-case letters, upper-case letters, digits, symbols";
 
 /// Counts the character classes in a password. Letters of caseless scripts count as other
 /// characters.
@@ -126,7 +132,7 @@ mod tests {
             ("Correct horse", rules(10, 4), Some("4 of these")),
             ("Correct horse 7", rules(10, 4), None),
             ("größer als ÄÖÜ", rules(10, 3), None),
-            ("anna is the best", rules(10, 1), Some("the name")),
+            ("anna is the best", rules(10, 1), Some("the user's name")),
         ] {
             let problem = rules.problem(password, &["anna"]);
             assert_eq!(problem.is_some(), expected.is_some(), "{password}: {problem:?}");

@@ -173,7 +173,7 @@ impl Exchange {
                 self.resume_after(step, ExchangeState::Bearer(bearer))
             }
             ExchangeState::Finished => {
-                self.fail(AuthError::Malformed("the exchange is over".to_owned()))
+                self.fail(AuthError::Malformed("the exchange has already finished".to_owned()))
             }
         }
     }

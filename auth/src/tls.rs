@@ -32,10 +32,10 @@ use handshake_failures::HandshakeFailureLog;
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// The PEM text holds no certificate or no key.
-    #[error("{0} is not PEM of the expected kind: {1}")]
+    #[error("the {0} is not in the expected PEM format: {1}")]
     Pem(&'static str, String),
     /// The certificate and key do not match, or the key type is not supported.
-    #[error("certificate and key cannot be used: {0}")]
+    #[error("the certificate and key cannot be used: {0}")]
     Unusable(String),
 }
 
@@ -92,7 +92,7 @@ impl ServerTls {
         match build(&self.0.certificates.read(), auth) {
             Ok(config) => *self.0.with_client_auth.write() = (auth.clone(), Arc::new(config)),
             Err(error) => {
-                tracing::error!(target: "error", %error, "clients cannot be asked for certificates");
+                tracing::error!(target: "error", %error, "cannot request client certificates");
             }
         }
     }

@@ -71,7 +71,7 @@ impl Vault {
             Err(e) => return Err(in_file(e)),
         };
         let unbound = UnboundKey::new(&AES_256_GCM, &key[..])
-            .map_err(|_| format!("{}: not a key", path.display()))?;
+            .map_err(|_| format!("{}: not a valid vault key", path.display()))?;
         Ok(Self { key: LessSafeKey::new(unbound), raw_key: key })
     }
 
@@ -118,7 +118,11 @@ impl Vault {
 fn read_key(file: File, path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let mode = file.metadata().map_err(|e| e.to_string())?.permissions().mode();
     if mode & 0o077 != 0 {
-        return Err(format!("{}: others can read it (mode {:o})", path.display(), mode & 0o777));
+        return Err(format!(
+            "{}: the file is accessible to other users (mode {:o})",
+            path.display(),
+            mode & 0o777
+        ));
     }
     let mut key = Zeroizing::new(Vec::with_capacity(KEY_LEN + 1));
     let read = file.take(KEY_LEN as u64 + 1).read_to_end(&mut key);

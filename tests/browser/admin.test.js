@@ -52,7 +52,7 @@ test("a wrong password is refused in plain words, and the right one opens the st
   await signOn(tab.page, URL, NAME, "wrong password");
   const alert = tab.page.getByRole("alert");
   await alert.waitFor();
-  assert.match(await alert.innerText(), /sign-on failed/i);
+  assert.match(await alert.innerText(), /authentication failed/i);
   await shot(tab.page, "sign-on-refused");
   await tab.page.getByLabel("Password", { exact: true }).fill(PASSWORD);
   await tab.page.getByRole("button", { name: "Sign in", exact: true }).click();

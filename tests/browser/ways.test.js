@@ -112,7 +112,7 @@ test("certificates of a trusted authority sign on, and so do those that are regi
   const upload = dialog.locator("input[type=file]");
   await upload.setInputFiles(file("anna.pem"));
   await dialog.getByRole("button", { name: "Add", exact: true }).click();
-  await dialog.getByRole("alert").getByText(/not of an authority/).waitFor();
+  await dialog.getByRole("alert").getByText(/not a CA certificate/).waitFor();
   await shot(page, "authority-refused");
   await upload.setInputFiles(file("authority.pem"));
   await dialog.getByRole("button", { name: "Add", exact: true }).click();

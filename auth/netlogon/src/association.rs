@@ -92,7 +92,7 @@ impl Association {
 
     /// Processes the server's response to [`Association::bind`].
     pub(crate) fn handle_bind_response(&mut self, message: &[u8]) -> Result<(), ProtocolError> {
-        let malformed = || ProtocolError::Malformed("a damaged answer to the first message");
+        let malformed = || ProtocolError::Malformed("malformed bind response");
         let frame = Pdu::parse(message).filter(|frame| frame.call_id == self.call_id);
         let frame = frame.ok_or_else(malformed)?;
         let mut body = NdrReader::new(frame.body);
@@ -152,30 +152,36 @@ impl Association {
         message: &[u8],
     ) -> Result<Option<Zeroizing<Vec<u8>>>, ProtocolError> {
         let frame = Pdu::parse(message).filter(|frame| frame.call_id == self.call_id);
-        let frame = frame.ok_or(ProtocolError::Malformed("a damaged message"))?;
+        let frame = frame.ok_or(ProtocolError::Malformed("malformed PDU"))?;
         match frame.kind {
             kind::RESPONSE => {}
             kind::FAULT => return Err(parse_fault(&frame)),
-            _ => return Err(ProtocolError::Malformed("this is no answer to a call")),
+            _ => return Err(ProtocolError::Malformed("the PDU is not a response to the call")),
         }
         let first = frame.flags & FIRST_FRAG != 0;
         if first != self.fragments.is_empty() {
-            return Err(ProtocolError::Malformed("a part is missing"));
+            return Err(ProtocolError::Malformed("a fragment is missing"));
         }
-        let data = frame.body.get(8..).ok_or(ProtocolError::Malformed("a short answer"))?;
+        let data =
+            frame.body.get(8..).ok_or(ProtocolError::Malformed("the response is truncated"))?;
         let mut data = Zeroizing::new(data.to_vec());
         if let Some(seal) = &mut self.seal {
-            let trailer = frame.trailer.ok_or(ProtocolError::Malformed("it is not sealed"))?;
+            let trailer =
+                frame.trailer.ok_or(ProtocolError::Malformed("the response is not sealed"))?;
             if !seal.unseal(&mut data, trailer.value) {
-                return Err(ProtocolError::Malformed("it is not sealed with our key"));
+                return Err(ProtocolError::Malformed(
+                    "the response is not sealed with the session key",
+                ));
             }
             let length = data.len().checked_sub(trailer.padding);
-            data.truncate(length.ok_or(ProtocolError::Malformed("more padding than data"))?);
+            data.truncate(
+                length.ok_or(ProtocolError::Malformed("the padding is longer than the data"))?,
+            );
         }
         self.fragments.push(data);
         let length = self.fragments.iter().map(|fragment| fragment.len()).sum();
         if length > MAX_RESPONSE_SIZE {
-            return Err(ProtocolError::Malformed("it is too long"));
+            return Err(ProtocolError::Malformed("the response is too long"));
         }
         if frame.flags & LAST_FRAG == 0 {
             return Ok(None);

@@ -78,7 +78,7 @@ impl RpcConnection {
         let mut header = [0; HEADER_LEN];
         self.stream.read_exact(&mut header).await?;
         let length =
-            pdu::fragment_length(&header).ok_or(ProtocolError::Malformed("this is no RPC"))?;
+            pdu::fragment_length(&header).ok_or(ProtocolError::Malformed("invalid RPC header"))?;
         let mut message = header.to_vec();
         message.resize(length, 0);
         let rest = message.get_mut(HEADER_LEN..).unwrap_or_default();
@@ -126,8 +126,9 @@ impl SecureChannel {
         let response =
             mapper.call(endpoint_mapper::EPT_MAP, &endpoint_mapper::map_request()).await?;
         let port = endpoint_mapper::parse_port(&response);
-        address
-            .set_port(port.ok_or(ProtocolError::Malformed("it does not offer Netlogon on TCP"))?);
+        address.set_port(
+            port.ok_or(ProtocolError::Malformed("no TCP endpoint is registered for Netlogon"))?,
+        );
         let stream = TcpStream::connect(address).await?;
         let mut rpc = RpcConnection::bind(stream, Association::new(None), &NETLOGON, &[]).await?;
         let mut error = ProtocolError::Malformed("the machine account has no password");
@@ -171,7 +172,9 @@ impl SecureChannel {
         let response = connection.rpc.call(opnum::LOGON_SAM_LOGON_EX, &parameters).await?;
         connection.last_used = Instant::now();
         let validated = messages::decode_logon(&response);
-        validated.ok_or(ProtocolError::Malformed("it names nobody"))?.map_err(ProtocolError::Status)
+        validated
+            .ok_or(ProtocolError::Malformed("the logon response has no valid user information"))?
+            .map_err(ProtocolError::Status)
     }
 }
 

@@ -83,7 +83,7 @@ impl NetlogonClient {
         deadlines: LogonDeadlines,
     ) -> Result<ValidationInfo, LogonError> {
         if !logon.is_within_size_limit() {
-            return Err(LogonError::NotSent("the question is too long".to_owned()));
+            return Err(LogonError::NotSent("the request is too long".to_owned()));
         }
         let mut slot = self.lock_session(deadlines.connect).await.map_err(LogonError::NotSent)?;
         let mut retried = false;
@@ -118,7 +118,7 @@ impl NetlogonClient {
                     return Err(LogonError::OutcomeUnknown(session.format_error(&problem)));
                 }
                 Err(_) => {
-                    let problem = session.format_error(&"did not answer in time");
+                    let problem = session.format_error(&"the request timed out");
                     self.back_off(session.channel.controller, problem.clone());
                     return Err(LogonError::OutcomeUnknown(problem));
                 }
@@ -153,7 +153,7 @@ impl NetlogonClient {
         deadline: Instant,
     ) -> Result<MutexGuard<'_, Option<NetlogonSession>>, String> {
         let turn = timeout_at(deadline, self.session.lock()).await;
-        turn.map_err(|_| "too many sign-ons wait for the domain controller".to_owned())
+        turn.map_err(|_| "too many logins are waiting for the domain controller".to_owned())
     }
 
     /// Returns the current session if it is still usable for this account, or else establishes a
@@ -171,7 +171,7 @@ impl NetlogonClient {
         if let Some(session) = current.filter(is_reusable) {
             return Ok(session);
         }
-        let timed_out = |_| Err("no domain controller could be reached in time".to_owned());
+        let timed_out = |_| Err("timed out connecting to the domain controllers".to_owned());
         timeout_at(deadline, self.open_session(config, account)).await.unwrap_or_else(timed_out)
     }
 
@@ -182,7 +182,7 @@ impl NetlogonClient {
         config: &dyn ChannelConfig,
         account: ComputerAccount,
     ) -> Result<NetlogonSession, String> {
-        let mut problem = "there is no domain controller to ask".to_owned();
+        let mut problem = "no domain controller is available".to_owned();
         let (mut opening, mut attempted) = (JoinSet::new(), Vec::new());
         let secrets: Arc<[Key]> = config.secrets().into();
         let mut controllers = config.controllers().await?;
@@ -210,10 +210,14 @@ impl NetlogonClient {
             match opened {
                 Ok(session) => {
                     for slower in attempted.into_iter().take_while(|one| *one != controller) {
-                        let problem = format_error(&slower, &"is slower than the next one");
+                        let problem = format_error(
+                            &slower,
+                            &"responded more slowly than the next domain controller",
+                        );
                         self.back_off(slower, problem);
                     }
-                    tracing::info!(target: "operation", controller = controller.host, account = account.name, "secure channel to a domain controller");
+                    tracing::info!(target: "operation", controller = controller.host, account = account.name,
+                        "secure channel to domain controller established");
                     return Ok(session);
                 }
                 Err(error) => {
@@ -226,7 +230,7 @@ impl NetlogonClient {
     }
 
     fn back_off(&self, controller: DomainController, problem: String) {
-        tracing::warn!(target: "warning", problem, "a domain controller is left alone for a while");
+        tracing::warn!(target: "warning", problem, "domain controller temporarily skipped");
         self.backoff.record_failure(controller, problem, Instant::now());
     }
 }
@@ -256,7 +260,7 @@ async fn connect(controller: &DomainController) -> Result<TcpStream, String> {
     let connecting = TcpStream::connect((controller.host.as_str(), controller.port));
     match timeout(CONNECT_TIMEOUT, connecting).await {
         Ok(connected) => connected.map_err(|error| error.to_string()),
-        Err(_) => Err("does not take a connection in time".to_owned()),
+        Err(_) => Err("the connection attempt timed out".to_owned()),
     }
 }
 
@@ -273,7 +277,7 @@ async fn authenticate(
     });
     match opened.await {
         Ok(opened) => opened.map_err(|problem| problem.to_string()),
-        Err(_) => Err("does not answer in time".to_owned()),
+        Err(_) => Err("timed out waiting for a response".to_owned()),
     }
 }
 

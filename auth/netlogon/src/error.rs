@@ -8,7 +8,7 @@ use crate::messages::ACCESS_DENIED;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum LogonError {
     /// The controller refused the logon with this NTSTATUS (MS-ERREF §2.3.1).
-    #[error("the domain controller says NTSTATUS 0x{0:08x}")]
+    #[error("the domain controller returned NTSTATUS 0x{0:08x}")]
     Refused(u32),
     /// No controller has evaluated the request, so it can be retried here or elsewhere.
     #[error("{0}")]
@@ -24,26 +24,26 @@ pub enum LogonError {
 /// An error in the exchange with one controller.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProtocolError {
-    #[error("the connection broke: {0}")]
+    #[error("the connection failed: {0}")]
     Io(#[from] std::io::Error),
     /// The response is malformed, or is not sealed with the session key.
-    #[error("the answer is not one of a domain controller: {0}")]
+    #[error("invalid response from the domain controller: {0}")]
     Malformed(&'static str),
     /// The controller rejected the bind.
-    #[error("the service is refused (reason {0})")]
+    #[error("the RPC bind was rejected (reason {0})")]
     BindRejected(u32),
     /// The controller returned a fault PDU (C706 §12.6.4.7).
-    #[error("the call was refused (0x{status:08x})")]
+    #[error("the RPC call was rejected (0x{status:08x})")]
     Fault {
         status: u32,
         /// Whether the call may have been executed.
         executed: bool,
     },
     /// The call returned this NTSTATUS.
-    #[error("it refuses the machine account (NTSTATUS 0x{0:08x})")]
+    #[error("the domain controller rejected the machine account (NTSTATUS 0x{0:08x})")]
     Status(u32),
     /// The request exceeds the controller's maximum fragment size.
-    #[error("the question is too long")]
+    #[error("the request is too long")]
     TooLong,
 }
 

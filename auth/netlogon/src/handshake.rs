@@ -38,7 +38,8 @@ impl AwaitingChallenge<'_> {
         secret: &Key,
     ) -> Result<(Vec<u8>, AwaitingCredential), ProtocolError> {
         let challenged = messages::decode_challenge(response);
-        let server = challenged.ok_or(ProtocolError::Malformed("there is no challenge"))?;
+        let server =
+            challenged.ok_or(ProtocolError::Malformed("the server challenge is missing"))?;
         let server = server.map_err(ProtocolError::Status)?;
         let key = crypto::session_key(secret, &self.challenge, &server);
         let credential = crypto::credential(&key, &self.challenge);
@@ -54,10 +55,11 @@ impl AwaitingCredential {
     /// Verifies the server credential and returns the session key.
     pub(crate) fn finish(self, response: &[u8]) -> Result<Key, ProtocolError> {
         let authenticated = messages::decode_authenticate(response);
-        let credential = authenticated.ok_or(ProtocolError::Malformed("there is no proof"))?;
+        let credential =
+            authenticated.ok_or(ProtocolError::Malformed("the server credential is missing"))?;
         let credential = credential.map_err(ProtocolError::Status)?;
         let valid: bool = credential.ct_eq(&self.expected).into();
-        let mismatch = "it does not know the machine's password itself";
+        let mismatch = "the server credential does not match the machine account password";
         valid.then_some(self.key).ok_or(ProtocolError::Malformed(mismatch))
     }
 }

@@ -143,7 +143,7 @@ async fn controller_with_invalid_credential_is_rejected() {
     let config = TestConfig(vec![controller], vec![SECRET]);
     let result = validate(&NetlogonClient::default(), &config).await;
     let Err(LogonError::NotSent(text)) = result else { panic!("{result:?}") };
-    assert!(text.contains("does not know the machine's password"), "{text}");
+    assert!(text.contains("does not match the machine account password"), "{text}");
     assert_eq!(fake.logons.load(SeqCst), 0);
 }
 

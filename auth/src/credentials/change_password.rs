@@ -96,7 +96,7 @@ impl Authenticator {
         inner.upstream.reset(account.id).await;
         inner.verifier_cache.store(&account, &new);
         let audit_entry =
-            Change::Audit(format!("changed the password of {} in its directory", account.name));
+            Change::Audit(format!("changed the password of {} in the directory", account.name));
         let changes =
             inner.next_epoch_change(account.id).into_iter().chain([audit_entry]).collect();
         let ended = inner.directory.change(Actor::Account(account.id), Change::All(changes)).await;
@@ -106,7 +106,8 @@ impl Authenticator {
             // successful, because the external directory already has the new password and that
             // cannot be rolled back.
             Err(error) => {
-                tracing::warn!(target: "warning", %error, "sessions of a former password go on");
+                tracing::warn!(target: "warning", %error,
+                    "cannot end the sessions that were opened with the previous password");
                 Ok(identity)
             }
         }

@@ -85,7 +85,7 @@ async fn must_change_password_only_permits_password_change() {
         AuthError::WrongPassword
     );
     let same = change_password(&auth, OLD, OLD, None).await.unwrap_err();
-    assert!(same.to_string().contains("the same as before"), "{same}");
+    assert!(same.to_string().contains("the same as the current password"), "{same}");
     let identity = change_password(&auth, OLD, NEW, None).await.unwrap();
     let session = auth.create_session(&identity, web.address.into()).await.unwrap();
     assert!(auth.session(&session, web.address).is_some());

@@ -191,8 +191,8 @@ async fn app_password_creation_and_revocation_are_audited() {
     anna.auth.revoke_app_password(test_actor(), anna.id(), made.unwrap().0).await.unwrap();
     let audit = anna.fake.audit.lock().clone();
     for line in [
-        "made the application password \"phone\" of anna",
-        "took back the application password \"phone\" of anna",
+        "created the app password \"phone\" for anna",
+        "revoked the app password \"phone\" of anna",
     ] {
         assert!(audit.iter().any(|one| one == line), "{audit:?}");
     }

@@ -28,10 +28,10 @@ pub(crate) async fn validate_new_password(
 ) -> Result<(), AuthError> {
     let refused = |text: &str| Err(AuthError::NewPassword(text.to_owned()));
     if !is_password_changeable(inner, account) {
-        return refused("the password of this account is changed in the directory");
+        return refused("the password of this account must be changed in the directory");
     }
     if old == new {
-        return refused("it is the same as before");
+        return refused("it is the same as the current password");
     }
     Password::new(new).map_err(|_| AuthError::NewPassword("it is empty or too long".to_owned()))?;
     if account.origin != AccountOrigin::Local {
@@ -60,9 +60,14 @@ impl AuthState {
             match self.hasher.verify(Some(&verifier), &password).await {
                 Ok(false) => {}
                 Ok(true) => {
-                    return Some(format!("this is one of the last {} passwords", rules.history));
+                    return Some(format!("it is one of the last {} passwords", rules.history));
                 }
-                Err(_) => return Some("this node is too busy to compare it, try again".to_owned()),
+                Err(_) => {
+                    return Some(
+                        "the server is too busy to check the password history, try again"
+                            .to_owned(),
+                    );
+                }
             }
         }
         None

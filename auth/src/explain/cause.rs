@@ -143,20 +143,26 @@ impl FailureCause {
     pub(crate) const fn description_and_remedy(self) -> (&'static str, &'static str) {
         match self {
             Self::WrongPassword => (
-                "The password is wrong.",
-                "Let the user type it anew; look for a device that still has an old password.",
+                "The password is incorrect.",
+                "Have the user enter the password again. Check for a device that still uses an \
+                 old password.",
             ),
             Self::UnknownUser => (
                 "No user has this name.",
-                "Check the spelling; a name without a domain belongs to the primary domain. Look at the source's last reading if the user is new.",
+                "Check the spelling. A name without a domain belongs to the primary domain. If \
+                 the user is new, check the last synchronisation of the directory connection.",
             ),
             Self::NotMapped => (
-                "The ticket is good, but no user of ours is this principal.",
-                "Check that the user is within the source's search base and filter, and that the source was read since the user was made.",
+                "The ticket is valid, but its principal does not match any user.",
+                "Check that the user is within the search base and filter of the directory \
+                 connection, and that the directory has been synchronised since the user was \
+                 created.",
             ),
             Self::SidMismatch => (
                 "The domain controller authenticated a different user than the account that has this name: the SIDs differ.",
-                "If the login name was reassigned, sync the source and have the user obtain a new ticket. Otherwise, look for a user whose userPrincipalName matches another user's sAMAccountName, and change one of the two.",
+                "If the login name was reassigned, synchronise the directory and have the user \
+                 obtain a new ticket. Otherwise, look for a user whose userPrincipalName matches \
+                 another user's sAMAccountName, and change one of the two.",
             ),
             Self::NoPac => (
                 "The ticket has no verified PAC, so the SID of the Active Directory user cannot be checked.",
@@ -164,202 +170,276 @@ impl FailureCause {
             ),
             Self::Disabled => (
                 "The account is disabled.",
-                "Enable it where it was disabled: here, or in the directory. A shared mailbox stays disabled: people open it with their own names.",
+                "Enable the account where it was disabled: in Posthouse or in the directory. The \
+                 account of a shared mailbox stays disabled; users open it with their own \
+                 credentials.",
             ),
             Self::Expired => (
                 "The account has expired.",
-                "Set a new end date in the directory (accountExpires).",
+                "Set a new expiry date in the directory (accountExpires).",
             ),
             Self::PasswordExpired => (
-                "The password has expired or must be changed at the next sign-on.",
-                "Let the user sign on to the web pages, which ask for a new one; where the source does not allow that, at a computer of the domain.",
+                "The password has expired or must be changed at the next sign-in.",
+                "Have the user sign in with a web browser, which prompts for a new password. If \
+                 the directory connection does not allow password changes, the user must change \
+                 it on a domain-joined computer.",
             ),
             Self::LockedOut => (
-                "There were too many failed sign-ons.",
-                "Find where they came from, then unlock it (or wait until the lock ends); a lock of the directory is ended there.",
+                "There were too many failed sign-in attempts.",
+                "Find the source of the attempts, then unlock the account or address, or wait \
+                 until the lockout expires. A lockout in the directory must be cleared in the \
+                 directory.",
             ),
             Self::NotOffered => (
                 "The mechanism is not offered on this connection.",
-                "Let the client use TLS, or another mechanism; Kerberos needs a keytab.",
+                "Configure the client to use TLS or another mechanism. Kerberos requires a keytab.",
             ),
             Self::NtlmOnly => (
-                "The client offered NTLM and no Kerberos ticket.",
-                "The client got no ticket: check that it uses our full host name (not an address or an alias), that this name has a service principal (setspn -Q), and that the computer reaches a domain controller.",
+                "The client offered NTLM instead of a Kerberos ticket.",
+                "The client could not obtain a ticket. Check that it uses the server's fully \
+                 qualified host name (not an IP address or an alias), that this name has a \
+                 service principal name (setspn -Q), and that the computer can reach a domain \
+                 controller.",
             ),
             Self::NtlmOld => (
-                "The client speaks LM or NTLMv1, which anybody who listens can break.",
-                "Let the client use NTLMv2 (Windows: LmCompatibilityLevel 3 or higher), Kerberos, or a password under TLS.",
+                "The client uses LM or NTLMv1, which an eavesdropper can break.",
+                "Configure the client to use NTLMv2 (Windows: LmCompatibilityLevel 3 or higher), \
+                 Kerberos, or a password over TLS.",
             ),
             Self::NtlmAnonymous => (
-                "The client offered NTLM without a user.",
-                "Give the client a name and a password; a service that runs as Local System has none.",
+                "The client attempted anonymous NTLM authentication.",
+                "Configure a user name and password in the client. A service that runs as Local \
+                 System has neither.",
             ),
             Self::NtlmUnbound => (
-                "The client does not bind NTLM to its TLS connection, so somebody in the middle could use it elsewhere.",
-                "Update the client, or let it use Kerberos or a password; setting auth.ntlm.require_channel_binding to false lets it in, with that risk.",
+                "The client does not use NTLM channel binding, so a man in the middle could relay \
+                 the authentication.",
+                "Update the client, or configure it to use Kerberos or a password. Setting \
+                 auth.ntlm.require_channel_binding to false admits the client, but allows relay \
+                 attacks.",
             ),
             Self::NtlmAltered => (
-                "The NTLM exchange does not fit together: it was altered, replayed, or made for another server.",
-                "If it is always the same client, update it; otherwise look for who sits between it and this node.",
+                "The NTLM exchange is inconsistent: it was altered, replayed, or intended for \
+                 another server.",
+                "If it is always the same client, update it. Otherwise, look for a man in the \
+                 middle between the client and this node.",
             ),
             Self::NtlmStale => (
-                "The time in the NTLM response is too far from this node's clock.",
-                "Set the client's clock and this node's by the same time server; a response that waited for minutes is made anew.",
+                "The timestamp in the NTLM response differs too much from this node's clock.",
+                "Synchronise the clocks of the client and this node with the same time server. If \
+                 the response was delayed by several minutes, have the user sign in again.",
             ),
             Self::NtlmByController => (
-                "The domain controller does not allow this user to sign on here by NTLM.",
-                "Look at the user's log-on hours and workstations, at the Protected Users group, and at the domain's policy \"Restrict NTLM\"; Kerberos may still be allowed.",
+                "The domain controller does not allow this user to sign in to this server with \
+                 NTLM.",
+                "Check the user's logon hours and workstations, the Protected Users group, and \
+                 the \"Restrict NTLM\" policies of the Active Directory domain. Kerberos may \
+                 still be allowed.",
             ),
             Self::SmartcardOnly => (
-                "The directory lets this user sign on with a smart card only.",
-                "Let the user sign on by Kerberos with the card's ticket, or clear \"Smart card is required\" in the account.",
+                "The directory requires this user to sign in with a smart card.",
+                "Have the user sign in with the Kerberos ticket obtained with the smart card, or \
+                 clear \"Smart card is required\" on the account.",
             ),
             Self::TicketsOnly => (
-                "The directory takes no password of this account: it is in Protected Users, or a policy restricts it.",
-                "Let the user sign on by Kerberos, or with an application password (posthouse auth app-password add); or take the account out of the group Protected Users or the authentication policy.",
+                "The directory does not accept a password for this account: it is in Protected \
+                 Users, or a policy restricts it.",
+                "Have the user sign in with Kerberos or an app password (posthouse auth \
+                 app-password add), or remove the account from the Protected Users group or the \
+                 authentication policy.",
             ),
             Self::LogOnHours => (
-                "The directory does not let this user sign on at this time of day.",
-                "Look at the log-on hours of the account in the directory.",
+                "The directory does not allow this user to sign in at this time of day.",
+                "Check the logon hours of the account in the directory.",
             ),
             Self::LogOnComputer => (
-                "The directory lets this user sign on at some computers only.",
-                "Add the domain controllers to the computers of the account (\"Log On To\"), since it is there that passwords are checked, or lift the restriction.",
+                "The directory allows this user to sign in on certain computers only.",
+                "Add the domain controllers to the account's \"Log On To\" list, because \
+                 passwords are verified there, or remove the restriction.",
             ),
             Self::LogOnRight => (
-                "The user has no right to sign on at the domain controller.",
-                "Look at the policy of the domain controllers: the user needs \"Access this computer from the network\", and must not be in \"Deny access to this computer from the network\".",
+                "The user does not have the right to sign in to the domain controller.",
+                "Check the domain controllers' policy: the user needs \"Access this computer from \
+                 the network\" and must not be listed in \"Deny access to this computer from the \
+                 network\".",
             ),
             Self::TooManyGroups => (
-                "The user is in more groups than Windows can handle, about 1,000.",
-                "Take the user out of some; groups within groups count, too.",
+                "The user is a member of more groups than Windows supports (about 1,000).",
+                "Remove the user from some groups. Nested groups count towards the limit.",
             ),
             Self::NoPassword => (
-                "The directory has no password of this account.",
-                "Set one in the directory, or let the user sign on by Kerberos.",
+                "The account has no password in the directory.",
+                "Set a password in the directory, or have the user sign in with Kerberos.",
             ),
             Self::Gone => (
-                "The account is gone from the directory, or the source's account for reading does not see it.",
-                "If the user was removed by mistake, bring the entry back; if it was moved, look at the source's base and filter.",
+                "The account no longer exists in the directory, or the bind account of the \
+                 directory connection cannot see it.",
+                "If the user was deleted by mistake, restore the entry. If it was moved, check \
+                 the search base and filter of the directory connection.",
             ),
             Self::NameOfAnother => (
-                "In the directory somebody else has the name of this account.",
-                "Read the source anew (posthouse source sync): users who were renamed get their new names here.",
+                "The name of this account now belongs to a different user in the directory.",
+                "Synchronise the directory (posthouse source sync) so that renamed users get \
+                 their new names.",
             ),
             Self::NotLookedAt => (
-                "The directory answered, and did not look at the password.",
-                "It must let users sign on by simple binds under TLS; its own log tells more.",
+                "The directory responded but did not verify the password.",
+                "The directory must allow simple binds over TLS. See its log for details.",
             ),
             Self::Malformed => (
-                "The client's message is not what the mechanism asks for.",
-                "Update the client, or let it use another mechanism.",
+                "The client's message is not valid for the mechanism.",
+                "Update the client, or configure it to use another mechanism.",
             ),
             Self::ClockSkew => (
                 "The clocks of the client and of this node differ by more than five minutes.",
-                "Compare both with the domain controller's; let both follow the same time server.",
+                "Compare both clocks with that of the domain controller, and synchronise them \
+                 with the same time server.",
             ),
             Self::TicketTime => (
-                "The ticket is not valid at this time.",
-                "Check this node's clock first; then let the user sign off and on, which gets new tickets.",
+                "The ticket has expired or is not yet valid.",
+                "Check this node's clock first. Then have the user sign out of the computer and \
+                 sign in again to obtain new tickets.",
             ),
             Self::OtherService => (
                 "The ticket is for another service.",
-                "Check the client's server type and whether an alias leads it to the wrong port.",
+                "Check the server type in the client, and whether an alias directs the client to \
+                 the wrong port.",
             ),
             Self::OtherHost => (
                 "The ticket is for another host.",
-                "Let the client use our host name; or register this name as a service principal (setspn -S) and make a keytab that has it.",
+                "Configure the client to use the server's host name, or register the other name \
+                 as a service principal name (setspn -S) and create a keytab that contains it.",
             ),
             Self::OtherRealm => (
-                "The ticket is from a realm that the keytab has no key of.",
-                "Add a keytab of that realm, or let the client use a host name that belongs to our realm.",
+                "The keytab has no key for the ticket's realm.",
+                "Add a keytab for that realm, or configure the client to use a host name in the \
+                 server's realm.",
             ),
             Self::RealmLetters => (
-                "The keytab writes the realm in other letters than the ticket: Kerberos tells capitals from small letters.",
-                "Make the keytab anew with the realm as tickets have it, which is in capitals as a rule (imap/mail.example.test@EXAMPLE.TEST).",
+                "The realm in the keytab differs from the realm in the ticket only in case. \
+                 Kerberos realm names are case-sensitive.",
+                "Create the keytab again with the realm as it appears in tickets, which is \
+                 normally upper case (imap/mail.example.test@EXAMPLE.TEST).",
             ),
             Self::NameNotInKeytab => (
-                "The keytab has no key under the ticket's service name.",
-                "Make a keytab that has this service principal, and upload it.",
+                "The keytab has no key for the ticket's service principal.",
+                "Create a keytab that contains this service principal, and upload it.",
             ),
             Self::OldTicket => (
-                "The ticket is older than the keytab: it was made with an earlier key.",
-                "Let the user sign off and on, or purge the tickets (klist purge); it ends by itself when the ticket expires. Keep old keys in a new keytab for a day. If new tickets are refused, too, another account has the service's name (setspn -Q).",
+                "The ticket is older than the keytab: it was encrypted with an earlier key.",
+                "Have the user sign out of the computer and sign in again, or purge the tickets \
+                 (klist purge). Otherwise the error stops when the ticket expires. Keep the old \
+                 keys in a new keytab for a day. If new tickets are also rejected, another \
+                 account has the service principal name (setspn -Q).",
             ),
             Self::OldKeytab => (
-                "The keytab is older than the ticket: the service account's password was changed since.",
-                "Make a new keytab and upload it. If that does not help, another account has the service's name (setspn -Q).",
+                "The keytab is older than the ticket: the service account's password has changed \
+                 since the keytab was created.",
+                "Create a new keytab and upload it. If that does not help, another account has \
+                 the service principal name (setspn -Q).",
             ),
             Self::EncryptionType => (
                 "The keytab has no key of the ticket's encryption type.",
-                "Make the keytab with all AES types, or set the service account's msDS-SupportedEncryptionTypes to what the keytab has.",
+                "Create the keytab with all AES types, or set the service account's \
+                 msDS-SupportedEncryptionTypes to the types in the keytab.",
             ),
             Self::WeakEncryption => (
-                "The ticket is encrypted with RC4 or DES, which are not taken.",
-                "Allow AES for the service account (msDS-SupportedEncryptionTypes 24), set its password anew so that AES keys are made, and make a new keytab.",
+                "The ticket is encrypted with RC4 or DES, which are not accepted.",
+                "Enable AES for the service account (msDS-SupportedEncryptionTypes 24), reset its \
+                 password to generate AES keys, and create a new keytab.",
             ),
             Self::KeyDoesNotFit => (
-                "Name, version and type fit, but the key does not.",
-                "The service principal may be on two accounts (setspn -X finds duplicates), or the keytab was made for another account, or by ktpass without -rawsalt; make a new one.",
+                "The principal, key version and encryption type match, but the key does not.",
+                "The service principal name may be registered on two accounts (setspn -X finds \
+                 duplicates), or the keytab was created for another account or by ktpass without \
+                 -rawsalt. Create a new keytab.",
             ),
             Self::ChannelBinding => (
-                "The client's TLS connection ends somewhere else than here.",
-                "A proxy or a scanner that opens TLS stands between; if there should be none, somebody attacks.",
+                "The client's TLS connection does not terminate at this node.",
+                "A proxy or scanner is intercepting TLS. If none is expected, this is a \
+                 man-in-the-middle attack.",
             ),
             Self::Replay => (
                 "The same authenticator was sent twice.",
-                "A client that repeats is broken; from another address it is an attack.",
+                "A client that resends an authenticator is faulty. A replay from another IP \
+                 address indicates an attack.",
             ),
             Self::DirectoryDown => (
-                "No controller of the directory answered.",
-                "Check the source's controllers, whether this node's DNS server knows their domain, their certificates and the network; tickets and local users work meanwhile.",
+                "No domain controller responded.",
+                "Check the domain controllers of the directory connection, their certificates, \
+                 the network, and whether this node's DNS server resolves their domain. Kerberos \
+                 tickets and local users are not affected.",
             ),
             Self::WeakSession => (
-                "The session key of the client's ticket is RC4 or weaker, which is not taken.",
-                "Let the client and the service account use AES (msDS-SupportedEncryptionTypes 24, no RC4 in the client's krb5.conf); as long as that cannot be, auth.kerberos.rc4 takes RC4.",
+                "The session key of the client's ticket uses RC4 or a weaker type, which is not \
+                 accepted.",
+                "Enable AES for the client and the service account (msDS-SupportedEncryptionTypes \
+                 24, no RC4 in the client's krb5.conf). Until that is possible, auth.kerberos.rc4 \
+                 allows RC4.",
             ),
             Self::Certificate => (
-                "The client's certificate is not believed, or it showed none.",
-                "Register the certificate for the user, or give the user one of an authority in auth.certificates.authorities that names him by UPN or address; check its dates.",
+                "The client certificate is missing or not trusted.",
+                "Register the certificate for the user, or issue one that contains the user's UPN \
+                 or email address from a CA in auth.certificates.trusted_cas. Check its validity \
+                 period.",
             ),
             Self::Token => (
-                "The client's access token is not accepted.",
-                "Let the user sign on anew where the token comes from; check its dates and for whom it was made.",
+                "The client's access token was rejected.",
+                "Have the user sign in again with the token's issuer. Check the token's validity \
+                 period and audience.",
             ),
             Self::NotKept => (
-                "Nothing is kept here that SCRAM could prove the password by.",
-                "A local user signs on once with the password (sign-on page, or PLAIN), and SCRAM works from then on; a user of a directory takes another mechanism.",
+                "No SCRAM keys are stored for this user.",
+                "A local user must sign in once with the password (on the sign-in page or with \
+                 PLAIN) before SCRAM works. A directory user must use another mechanism.",
             ),
             Self::NotAuthorized => (
-                "The client asked to act as somebody else, and may not.",
-                "Leave the authorization name empty, or grant the right to the service account (posthouse auth proxy grant); nobody but a full administrator acts as an administrator.",
+                "The client is not authorised to act as the requested user.",
+                "Leave the authorization identity empty, or grant the right to the service \
+                 account (posthouse auth proxy grant). Only a full administrator can act as an \
+                 administrator.",
             ),
             Self::NotAllowedHere => (
-                "A rule forbids this service to the user from this address.",
-                "Look at the access rules (posthouse auth access list); let the user come from an allowed network, or change the rule.",
+                "An access rule denies this service to the user from this IP address.",
+                "Check the access rules (posthouse auth access list). Have the user connect from \
+                 an allowed network, or change the rule.",
             ),
             Self::SecondFactorWanted => (
-                "The password is right; the code of the second factor was not sent.",
-                "Nothing: the page asks for it next.",
+                "The password is correct, but no two-factor authentication code was sent.",
+                "No action is needed. The sign-in page prompts for the code next.",
             ),
             Self::SecondFactorWrong => (
-                "The code of the second factor is wrong, or was used before.",
-                "Check the clock of the user's telephone; if it is lost, let the user take a recovery code, or turn the second factor off (posthouse auth totp off).",
+                "The two-factor authentication code is incorrect or has already been used.",
+                "Check the clock of the user's phone. If the phone is lost, have the user enter a \
+                 recovery code, or disable two-factor authentication (posthouse auth totp off).",
             ),
             Self::AppPasswordNeeded => (
-                "The account has a second factor, and this way to sign on cannot ask for it.",
-                "Make an application password (posthouse auth app-password add) and let the user type it into the mail program; NTLM on the pages takes none: there, type the password and the code, or use a ticket.",
+                "The account uses two-factor authentication, and this sign-in method cannot \
+                 prompt for a code.",
+                "Create an app password (posthouse auth app-password add) and have the user enter \
+                 it in the mail client. NTLM in a web browser does not accept app passwords; use \
+                 the password and code, or a Kerberos ticket.",
             ),
             Self::NewPassword => (
-                "The old password is right, and the new one is not taken.",
-                "Look at the rules: the settings auth.password.* for local users, those of the directory for others; the source's option password_change says whether and how its users change passwords here.",
+                "The current password is correct, but the new password was rejected.",
+                "Check the password policy: the auth.password.* settings for local users, or the \
+                 directory's policy for directory users. The password_change option of the \
+                 directory connection controls whether and how its users can change passwords in \
+                 Posthouse.",
             ),
             Self::Busy => (
-                "Too many sign-ons were being checked at that moment.",
-                "It passes by itself; if it does not, look for a flood of failures.",
+                "Too many sign-in attempts were being verified at the same time.",
+                "This condition is temporary. If it persists, check for a flood of failed \
+                 sign-ins.",
             ),
-            Self::Cancelled => ("The client gave up.", "Nothing, unless it happens always."),
-            Self::Other => ("The Kerberos library refused the ticket.", "Its text says more."),
+            Self::Cancelled => (
+                "The client cancelled the authentication.",
+                "No action is needed unless it happens on every attempt.",
+            ),
+            Self::Other => (
+                "The Kerberos library rejected the ticket.",
+                "See the library's error message for details.",
+            ),
         }
     }
 

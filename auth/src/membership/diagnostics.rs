@@ -48,8 +48,10 @@ impl Membership {
                     None => findings.add(
                         "account",
                         CheckStatus::Warning,
-                        "this cluster has no machine account there; keys are not changed by themselves".to_owned(),
-                        "Join the directory: posthouse directory join.",
+                        "this cluster has no machine account in the Active Directory domain, so \
+                         keys are not rotated automatically"
+                            .to_owned(),
+                        "Join the Active Directory domain: posthouse directory join.",
                     ),
                 }
             }
@@ -66,17 +68,21 @@ impl Membership {
         }
         let inner = &self.auth.inner;
         let (verdict, detail, remedy) = if inner.domain.names().is_none() {
-            let detail = "NTLM is on, but this cluster is no member of a domain: only local users can sign on by it";
-            let remedy = "Join the directory (posthouse directory join), or turn NTLM off (auth.ntlm.networks).";
+            let detail = "NTLM is enabled, but this cluster has not joined an Active Directory \
+                 domain, so only local users can sign in with NTLM";
+            let remedy = "Join the Active Directory domain (posthouse directory join), or disable \
+                 NTLM (auth.ntlm.networks).";
             (CheckStatus::Warning, detail.to_owned(), remedy)
         } else {
             match inner.domain.check(inner).await {
                 Ok(controller) => {
-                    (CheckStatus::Ok, format!("{controller} checks NTLM sign-ons"), "")
+                    (CheckStatus::Ok, format!("{controller} verifies NTLM sign-ins"), "")
                 }
                 Err(failure) => {
-                    let detail = format!("no domain controller checks NTLM sign-ons: {failure}");
-                    let remedy = "Let the nodes reach the controllers' TCP ports 135 and 49152 to 65535 (RPC), or turn NTLM off (auth.ntlm.networks).";
+                    let detail =
+                        format!("no domain controller can verify NTLM sign-ins: {failure}");
+                    let remedy = "Allow the nodes to reach TCP ports 135 and 49152 to 65535 (RPC) \
+                         on the domain controllers, or disable NTLM (auth.ntlm.networks).";
                     (CheckStatus::Failed, detail, remedy)
                 }
             }
@@ -90,12 +96,13 @@ impl Membership {
         let (verdict, detail, remedy) = if entries > 0 {
             (CheckStatus::Ok, format!("{entries} keys are in use on this node"), "")
         } else if self.directory.sources().is_empty() {
-            (CheckStatus::Ok, "no directory is mapped, so no tickets are taken".to_owned(), "")
+            (CheckStatus::Ok, "no directory is connected, so Kerberos is not in use".to_owned(), "")
         } else {
-            let remedy = "Join the directory, or upload a keytab: posthouse auth put-keytab.";
+            let remedy =
+                "Join the Active Directory domain, or upload a keytab: posthouse auth put-keytab.";
             (
                 CheckStatus::Warning,
-                "there is no keytab: nobody can sign on with a ticket".to_owned(),
+                "there is no keytab, so users cannot sign in with Kerberos".to_owned(),
                 remedy,
             )
         };
@@ -123,7 +130,7 @@ impl Membership {
         }
         let missing = missing_principals(&self.hosts(&[]), &local);
         if missing.is_empty() {
-            let good = format!("the keytab has keys of {realm} for all services");
+            let good = format!("the keytab has keys for all services in {realm}");
             match spec.kind {
                 SourceKind::ActiveDirectory => self.test_keytab(spec, good, findings).await,
                 _ => findings.ok("keys", good),
@@ -131,30 +138,35 @@ impl Membership {
             return;
         }
         let detail = format!(
-            "the keytab has no keys of {realm} for {}: tickets for them are refused",
+            "the keytab has no keys in {realm} for {}, so tickets for these principals are \
+             rejected",
             missing.join(", ")
         );
         let remedy = match spec.kind {
             SourceKind::ActiveDirectory => {
-                "Join the directory (posthouse directory join), or add them to the keytab: posthouse directory commands."
+                "Join the Active Directory domain (posthouse directory join), or add the keys to \
+                 the keytab (see posthouse directory commands)."
             }
-            _ => "Have them made: posthouse directory keys; or see posthouse directory commands.",
+            _ => {
+                "Create the keys with posthouse directory keys, or see posthouse directory \
+                 commands."
+            }
         };
         findings.add("keys", CheckStatus::Warning, detail, remedy);
     }
 
     fn check_sync(&self, spec: &SourceSpec, findings: &mut Findings) {
         if !spec.problem.is_empty() {
-            let remedy =
-                "Mend what it says; until then changes in the directory do not arrive here.";
+            let remedy = "Fix the reported error. Until then, changes in the directory are not \
+                 synchronised.";
             findings.add("reading", CheckStatus::Failed, spec.problem.clone(), remedy);
         } else if spec.watermark.as_deref().is_none_or(|mark| Watermark::decode(mark).is_none()) {
-            let remedy = "Wait for it, or start it: posthouse source sync.";
-            let detail = "it has not been read completely yet".to_owned();
+            let remedy = "Wait for the synchronisation, or start it: posthouse source sync.";
+            let detail = "the first full synchronisation has not finished yet".to_owned();
             findings.add("reading", CheckStatus::Warning, detail, remedy);
         } else {
             let count = self.directory.accounts_of(spec.id).len();
-            findings.ok("reading", format!("{count} accounts are mapped"));
+            findings.ok("reading", format!("{count} accounts are synchronised"));
         }
     }
 
@@ -172,7 +184,10 @@ impl Membership {
             }
             Ok(probe) => {
                 let count = probe.controllers.len();
-                findings.ok("controllers", format!("{count} known, {} answers", probe.controller));
+                findings.ok(
+                    "controllers",
+                    format!("{count} found; {} is responding", probe.controller),
+                );
                 let pinned = pinned.as_ref().map(|(cause, remedy)| (cause.as_str(), *remedy));
                 trust::check_certificate(&probe, &spec.ca, pinned, self.now(), findings);
                 check_clock(&probe, findings);
@@ -191,7 +206,7 @@ impl Membership {
         let Some(password) = self.decrypt_password(&machine.current) else {
             let detail =
                 "the stored password of the machine account cannot be decrypted on this node";
-            let remedy = "Join again with --replace.";
+            let remedy = "Join the Active Directory domain again with --replace.";
             findings.add("account", CheckStatus::Failed, detail.to_owned(), remedy);
             return;
         };
@@ -204,12 +219,12 @@ impl Membership {
             Ok(state) => state,
             Err(error) => {
                 let remedy =
-                    "If somebody has reset or removed the account, join again with --replace.";
+                    "If the machine account was reset or deleted, join again with --replace.";
                 findings.add("account", CheckStatus::Failed, error.to_string(), remedy);
                 return;
             }
         };
-        findings.ok("account", format!("{} can sign on ({})", machine.account, state.dn));
+        findings.ok("account", format!("{} can authenticate ({})", machine.account, state.dn));
         check_key_version(&machine, &state, findings);
         check_spns(&machine, &state, &wanted, findings);
         check_encryption_types(&state, findings);
@@ -218,15 +233,15 @@ impl Membership {
         let keytab = self.auth.secret(super::KEYTAB).unwrap_or_default();
         match self.test_login_once(&machine, &password, &keytab).await {
             Ok(principal) => {
-                findings.ok("sign-on", format!("a ticket of {principal} was accepted"))
+                findings.ok("sign-on", format!("a ticket for {principal} was accepted"))
             }
             Err(error) => {
                 let remedy =
-                    "Check port 88 of the controllers, the clocks, and the findings above.";
+                    "Check port 88 on the domain controllers, the clocks, and the findings above.";
                 findings.add(
                     "sign-on",
                     CheckStatus::Failed,
-                    format!("the test sign-on failed: {error}"),
+                    format!("the test sign-in failed: {error}"),
                     remedy,
                 );
             }
@@ -269,10 +284,11 @@ fn missing_principals(nodes: &[String], entries: &[&KeytabEntry]) -> Vec<String>
 }
 
 fn check_clock(probe: &DomainProbe, findings: &mut Findings) {
-    let remedy = "Let the node and the controllers be set by the same time servers (NTP).";
+    let remedy =
+        "Synchronise this node and the domain controllers with the same time servers (NTP).";
     let Some(skew) = probe.skew else { return };
     let detail =
-        format!("this node's clock differs from the controller's by {} seconds", skew.abs());
+        format!("this node's clock differs from the domain controller's by {} seconds", skew.abs());
     match skew.abs() {
         more if more > MAX_SKEW => findings.add("clock", CheckStatus::Failed, detail, remedy),
         more if more > SKEW_WARNING_SECS => {
@@ -285,10 +301,14 @@ fn check_clock(probe: &DomainProbe, findings: &mut Findings) {
 fn check_key_version(machine: &Machine, state: &AccountState, findings: &mut Findings) {
     let (local, remote) = (machine.current.kvno, state.kvno);
     if remote == 0 || local == remote {
-        findings.ok("key version", format!("the keytab has version {local}, as the directory"));
+        findings.ok(
+            "key version",
+            format!("the keytab and the directory both have key version {local}"),
+        );
     } else {
-        let detail = format!("the directory has key version {remote}, the keytab {local}");
-        let remedy = "Change the password here: posthouse directory rotate-key.";
+        let detail =
+            format!("the directory has key version {remote}, but the keytab has version {local}");
+        let remedy = "Rotate the machine account password: posthouse directory rotate-key.";
         findings.add("key version", CheckStatus::Failed, detail, remedy);
     }
 }
@@ -301,7 +321,8 @@ fn check_spns(machine: &Machine, state: &AccountState, wanted: &[String], findin
             missing.iter().map(|name| format!("setspn -S {name} {}", machine.computer())).collect();
         let detail = format!("service principal names are missing: {}", missing.join(", "));
         let remedy = format!(
-            "posthouse directory set-names --user Administrator, or on a controller: {}",
+            "Run posthouse directory set-names --user Administrator, or run on a domain \
+             controller: {}",
             commands.join("; ")
         );
         findings.add("names", CheckStatus::Failed, detail, &remedy);
@@ -313,8 +334,10 @@ fn check_spns(machine: &Machine, state: &AccountState, wanted: &[String], findin
         findings.add("names", CheckStatus::Failed, detail, &remedy);
     }
     if missing.is_empty() && state.conflicts.is_empty() {
-        findings
-            .ok("names", format!("{} service principal names are set, none twice", wanted.len()));
+        findings.ok(
+            "names",
+            format!("{} service principal names are registered, with no duplicates", wanted.len()),
+        );
     }
 }
 
@@ -325,7 +348,8 @@ fn check_encryption_types(state: &AccountState, findings: &mut Findings) {
         }
         other => {
             let detail = format!(
-                "msDS-SupportedEncryptionTypes is {}: controllers may give tickets that are refused here",
+                "msDS-SupportedEncryptionTypes is {}: domain controllers may issue tickets that \
+                 Posthouse rejects",
                 other.map_or_else(|| "not set".to_owned(), |value| value.to_string())
             );
             let remedy = "Set it to 24 (AES-128 and AES-256) on the machine account.";
@@ -337,10 +361,10 @@ fn check_encryption_types(state: &AccountState, findings: &mut Findings) {
 fn check_password_age(state: &AccountState, days: u64, now: Timestamp, findings: &mut Findings) {
     let Some(set) = state.password_set else { return };
     let old = ((now.0 / 1_000) as i64 - set).max(0) / 86_400;
-    let detail = format!("the machine's password is {old} days old");
+    let detail = format!("the machine account password is {old} days old");
     if days > 0 && old > days as i64 + PASSWORD_GRACE_DAYS {
         let remedy =
-            "See the log for why it was not changed; posthouse directory rotate-key tries again.";
+            "See the log for why it was not rotated. To retry, run posthouse directory rotate-key.";
         findings.add("password", CheckStatus::Warning, detail, remedy);
     } else {
         findings.ok("password", detail);

@@ -11,10 +11,10 @@ pub enum MembershipError {
     Directory(#[from] JoinError),
     /// The account was set up, but a ticket for it could not be obtained or was rejected. A newly
     /// created account has been deleted again.
-    #[error("the test sign-on failed: {0}")]
+    #[error("the test sign-in failed: {0}")]
     TestLoginFailed(String),
     /// The replicated directory rejected the write or has no quorum.
-    #[error("it could not be written here: {0}")]
+    #[error("cannot write to the configuration database: {0}")]
     WriteFailed(String),
     /// There is no such machine account.
     #[error("this cluster has no machine account in {0}")]
@@ -26,10 +26,12 @@ pub enum MembershipError {
     #[error("there is no such mail domain")]
     NoDomain,
     /// Another machine account operation is in progress.
-    #[error("another change of a machine account is under way")]
+    #[error("another machine account operation is in progress")]
     Busy,
     /// The takeover of an existing account did not complete.
-    #[error("{error}; the account {account} was there before, and may have a new password now")]
+    #[error(
+        "{error}; the account {account} already existed, and its password may have been changed"
+    )]
     TakeoverIncomplete {
         /// The account's `sAMAccountName`.
         account: String,
@@ -50,20 +52,29 @@ impl MembershipError {
         match self {
             Self::Directory(error) => error.remedy(),
             Self::TestLoginFailed(_) => {
-                "Check that this node reaches the controllers' port 88 (Kerberos) and that DNS has _kerberos._tcp records; with several controllers wait until they have replicated and try again.".to_owned()
+                "Check that this node can reach port 88 (Kerberos) on the domain controllers and \
+                 that DNS has _kerberos._tcp records. If there are several domain controllers, \
+                 wait until they have replicated and try again."
+                    .to_owned()
             }
-            Self::WriteFailed(_) => "See the state of the cluster and of the disk.".to_owned(),
-            Self::NotJoined(_) => "Join it first: posthouse directory join.".to_owned(),
-            Self::NoPassword => "Join again with --replace: the account gets a new password.".to_owned(),
-            Self::NoDomain => "Name one of the domains of this cluster.".to_owned(),
+            Self::WriteFailed(_) => "Check the status of the cluster and the disk.".to_owned(),
+            Self::NotJoined(_) => {
+                "Join the Active Directory domain first: posthouse directory join.".to_owned()
+            }
+            Self::NoPassword => {
+                "Join again with --replace, which resets the account's password.".to_owned()
+            }
+            Self::NoDomain => "Specify one of this cluster's mail domains.".to_owned(),
             Self::Busy => "Wait a moment and try again.".to_owned(),
             Self::TakeoverIncomplete { error, .. } => {
                 format!("{} Then join again with --replace.", error.remedy())
             }
             Self::BadKeytab(_) => {
-                "Make the keytab anew with ktutil, ktpass or samba-tool and upload that file.".to_owned()
+                "Create the keytab again with ktutil, ktpass or samba-tool, and upload the new \
+                 file."
+                    .to_owned()
             }
-            Self::TooManyHosts(_) => "Give only names that clients use.".to_owned(),
+            Self::TooManyHosts(_) => "Specify only host names that clients use.".to_owned(),
         }
     }
 

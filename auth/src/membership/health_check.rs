@@ -100,9 +100,9 @@ impl Membership {
             expires: self.now().after(RESULT_TTL),
             only_new: false,
         };
-        let actor = Actor::System("check-up".to_owned());
+        let actor = Actor::System("health check".to_owned());
         if let Err(error) = self.auth.inner.directory.change(actor, change).await {
-            tracing::debug!(target: "debug", %error, "the check-up is not kept");
+            tracing::debug!(target: "debug", %error, "cannot store the health check result");
         }
     }
 }

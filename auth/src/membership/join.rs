@@ -111,11 +111,13 @@ impl Membership {
         let wanted = self.account_spec(&request)?;
         let mail_domain = self.mail_domain(request.mail_domain)?;
         if !self.auth.inner.directory.supports_documents() {
-            let text = "not all nodes of the cluster have a program that knows machine accounts";
+            let text =
+                "some nodes of the cluster run a version that does not support machine accounts";
             return Err(MembershipError::WriteFailed(text.to_owned()));
         }
         let JoinTarget { domain, .. } = &request.target;
-        tracing::info!(target: "config", domain, account = wanted.account, by = ?request.administrator.user, "joining a directory");
+        tracing::info!(target: "config", domain, account = wanted.account, by = ?request.administrator.user,
+            "joining Active Directory domain");
         let (target, administrator) = (&request.target, &request.administrator);
         let mut password = generate_machine_password();
         if request.replace {
@@ -141,7 +143,8 @@ impl Membership {
                 let removed =
                     join::remove_account(&controller_target, administrator, &wanted.account);
                 if let Err(problem) = removed.await {
-                    tracing::warn!(target: "warning", account = wanted.account, %problem, "the account of a failed join stays in the directory");
+                    tracing::warn!(target: "warning", account = wanted.account, %problem,
+                        "cannot delete the machine account after a failed join");
                 }
                 Err(error)
             }
@@ -226,12 +229,13 @@ impl Membership {
         let spec = self.with_machine_bind(&spec, &machine, password);
         let source = spec.id;
         let text = format!(
-            "joined the directory {} as {} by {}",
+            "joined the Active Directory domain {} as {} using the credentials of {}",
             machine.domain, machine.account, request.administrator.user
         );
         let others = vec![Change::PutSource(Box::new(spec)), Change::Audit(text)];
         self.store_machine(actor, source, &machine, others).await?;
-        tracing::info!(target: "security", domain = machine.domain, account = machine.account, proven = test_principal, "joined a directory");
+        tracing::info!(target: "security", domain = machine.domain, account = machine.account, proven = test_principal,
+            "joined Active Directory domain");
         let mut warnings = made.warnings.clone();
         warnings.extend(pin_warning);
         if !made.missing.is_empty() {
@@ -340,7 +344,7 @@ impl Membership {
                 Ok(principal) => return Ok(principal),
                 Err(error) => problem = error,
             }
-            tracing::debug!(target: "debug", attempt, problem, "no test sign-on yet");
+            tracing::debug!(target: "debug", attempt, problem, "test login has not succeeded yet");
         }
         Err(MembershipError::TestLoginFailed(problem))
     }
@@ -373,8 +377,8 @@ impl Membership {
         });
         match tokio::time::timeout(ATTEMPT_TIMEOUT, work).await {
             Ok(Ok(outcome)) => outcome,
-            Ok(Err(_)) => Err("there is too much to do".to_owned()),
-            Err(_) => Err("no key distribution center answers".to_owned()),
+            Ok(Err(_)) => Err("the node is too busy".to_owned()),
+            Err(_) => Err("no KDC responded".to_owned()),
         }
     }
 }
@@ -384,7 +388,9 @@ pub(super) fn missing(machine: &Machine) -> String {
     let names =
         machine.missing.iter().map(|name| format!("setspn -S {name} {}", machine.computer()));
     format!(
-        "some service principal names could not be set for want of rights; tickets for them are refused until an administrator of the domain runs: {}",
+        "some service principal names could not be registered because of insufficient \
+         permissions; tickets for them are rejected until an Active Directory administrator runs: \
+         {}",
         names.collect::<Vec<_>>().join("; ")
     )
 }

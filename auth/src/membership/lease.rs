@@ -81,7 +81,8 @@ impl Drop for Lease {
                 only_new: false,
             };
             if let Err(error) = directory.change(actor(), change).await {
-                tracing::debug!(target: "debug", %error, "a lease ends by itself");
+                tracing::debug!(target: "debug", %error,
+                    "cannot release the lease; it will expire");
             }
         });
     }

@@ -40,7 +40,8 @@ impl Membership {
         keep_source: bool,
     ) -> Result<Vec<String>, MembershipError> {
         let member = self.machine_account(source);
-        let member = member.ok_or_else(|| MembershipError::NotJoined("this source".to_owned()))?;
+        let member =
+            member.ok_or_else(|| MembershipError::NotJoined("this directory".to_owned()))?;
         let machine = member.machine;
         let spec = self.source(source);
         let mut notes = Vec::new();
@@ -49,13 +50,13 @@ impl Membership {
                 let target = JoinTarget::from_source(spec);
                 if !join::remove_account(&target, &administrator, &machine.account).await? {
                     notes.push(format!(
-                        "the machine account {} could only be disabled",
+                        "the machine account {} could not be deleted and was disabled instead",
                         machine.account
                     ));
                 }
             }
             _ => notes.push(format!(
-                "the machine account {} stays in the directory: remove it there",
+                "the machine account {} remains in the directory; delete it there",
                 machine.dn
             )),
         }
@@ -68,7 +69,7 @@ impl Membership {
                 value: None,
             },
             self.keytab_change(&writer.finish()),
-            Change::Audit(format!("left the directory {}", machine.domain)),
+            Change::Audit(format!("left the Active Directory domain {}", machine.domain)),
         ];
         match spec {
             Some(spec) if keep_source => {
@@ -80,7 +81,7 @@ impl Membership {
             None => {}
         }
         self.write(actor, changes).await?;
-        tracing::info!(target: "security", domain = machine.domain, "left a directory");
+        tracing::info!(target: "security", domain = machine.domain, "left Active Directory domain");
         Ok(notes)
     }
 }

@@ -45,7 +45,8 @@ impl Membership {
                 backoff.until = self.now().after(wait).0;
                 backoff.failures
             };
-            tracing::warn!(target: "warning", account, failures, error = error.explain(), "a machine account is not in order");
+            tracing::warn!(target: "warning", account, failures, error = error.explain(),
+                "machine account maintenance failed");
         }
     }
 
@@ -118,7 +119,8 @@ impl Membership {
             join::set_hosts(&JoinTarget::from_source(&spec), &own, &wanted, previous_hosts).await?;
         if !machine.missing.is_empty() {
             let text = super::join::missing(machine);
-            tracing::warn!(target: "warning", account = machine.account, text, "names of the machine account are missing");
+            tracing::warn!(target: "warning", account = machine.account, text,
+                "machine account is missing service principal names");
         }
         Ok(())
     }

@@ -50,7 +50,8 @@ impl Membership {
         replace: bool,
     ) -> Result<Vec<String>, MembershipError> {
         let no_keys = |text: &str| JoinError::NoKeys(text.to_owned());
-        let spec = self.source(source).ok_or_else(|| no_keys("there is no such source"))?;
+        let spec =
+            self.source(source).ok_or_else(|| no_keys("there is no such directory connection"))?;
         if spec.kind == SourceKind::ActiveDirectory {
             return self.derive_service_account_keys(actor, &spec, administrator).await;
         }
@@ -82,12 +83,13 @@ impl Membership {
         writer.copy_except(&current, |name| entries.iter().any(|entry| is_for(entry, name)));
         let mut merged = writer.finish();
         merged.extend_from_slice(made.keytab.get(KeytabWriter::HEADER_LEN..).unwrap_or_default());
-        tracing::info!(target: "security", realm, by = ?administrator.user, keys = entries.len(), "an administrator of the realm made keys for this cluster");
+        tracing::info!(target: "security", realm, by = ?administrator.user, keys = entries.len(),
+            "service keys created with realm administrator credentials");
         let used =
             self.auth.put_keytab(actor, &merged).await.map_err(MembershipError::BadKeytab)?;
         match (made.partial_error, missing) {
             (Some(error), _) => Err(error.into()),
-            (None, Some(name)) => Err(no_keys(&format!("there is none for {name}")).into()),
+            (None, Some(name)) => Err(no_keys(&format!("the key for {name} is missing")).into()),
             (None, None) => Ok(used),
         }
     }

@@ -109,12 +109,13 @@ impl Membership {
         let report = self.promote_pending_key(&mut machine, pending, &state);
         let spec = self.with_machine_bind(&spec, &machine, &new);
         let text = format!(
-            "the machine account {} in {} has a new password, key version {}",
+            "rotated the password of the machine account {} in {} to key version {}",
             machine.account, machine.domain, report.after
         );
         let others = vec![Change::PutSource(Box::new(spec)), Change::Audit(text)];
         self.store_machine(actor, source, &machine, others).await?;
-        tracing::info!(target: "security", account = machine.account, kvno = report.after, "the machine's password was changed");
+        tracing::info!(target: "security", account = machine.account, kvno = report.after,
+            "machine account password rotated");
         Ok(report)
     }
 
@@ -157,6 +158,6 @@ impl Membership {
         source: SourceId,
     ) -> Result<MachineAccount, MembershipError> {
         self.machine_account(source)
-            .ok_or_else(|| MembershipError::NotJoined("this source".to_owned()))
+            .ok_or_else(|| MembershipError::NotJoined("this directory".to_owned()))
     }
 }

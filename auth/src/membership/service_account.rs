@@ -7,7 +7,9 @@ use posthouse_sources::join::{self, DirectoryCredentials, JoinError, JoinTarget,
 use super::{CheckStatus, KEYTAB, Membership, MembershipError, findings::Findings};
 
 /// The remedy for keys that do not match the account.
-const KEY_MISMATCH_REMEDY: &str = "The account has another password, or the keys were made with another salt (ktpass without -rawsalt). Have them made here: posthouse directory keys SOURCE --user ACCOUNT, with the account that has the service principal names.";
+const KEY_MISMATCH_REMEDY: &str = "The account has a different password, or the keys were created \
+     with a different salt (ktpass without -rawsalt). Run posthouse directory keys SOURCE --user \
+     ACCOUNT with the account that has the service principal names.";
 
 impl Membership {
     /// Derives an account's keys from its password, confirms them with a test login and activates
@@ -19,7 +21,8 @@ impl Membership {
         credentials: &DirectoryCredentials,
     ) -> Result<Vec<String>, MembershipError> {
         if self.machine_account(spec.id).is_some() {
-            let text = "this cluster has a machine account there, whose keys it makes itself";
+            let text = "this cluster has a machine account in that directory and manages its keys \
+                 automatically";
             return Err(JoinError::NoKeys(text.to_owned()).into());
         }
         let account = join::read_user_account(&JoinTarget::from_source(spec), credentials).await?;
@@ -39,7 +42,8 @@ impl Membership {
                     merged.extend_from_slice(
                         keytab.get(KeytabWriter::HEADER_LEN..).unwrap_or_default(),
                     );
-                    tracing::info!(target: "security", account = account.account, "keys of an account in use");
+                    tracing::info!(target: "security", account = account.account,
+                        "service account keys installed");
                     let put = self.auth.put_keytab(actor, &merged).await;
                     return put.map_err(MembershipError::BadKeytab);
                 }
@@ -71,10 +75,10 @@ impl Membership {
         match self.test_login_as(&account.principal(), &reader.password, &keytab).await {
             Ok(principal) => {
                 findings
-                    .ok("keys", format!("{success_detail}; a ticket of {principal} was accepted"));
+                    .ok("keys", format!("{success_detail}; a ticket for {principal} was accepted"));
             }
             Err(error) => {
-                let detail = format!("a test sign-on with the keytab failed: {error}");
+                let detail = format!("a test sign-in with the keytab failed: {error}");
                 findings.add("keys", CheckStatus::Failed, detail, KEY_MISMATCH_REMEDY);
             }
         }

@@ -18,7 +18,10 @@ const MANUAL_RENEWAL_WARNING: i64 = 60 * DAY;
 const AUTO_RENEWAL_WARNING: i64 = 30 * DAY;
 
 /// The remedy for a source that pins one controller's certificate.
-const PROVIDE_CA_REMEDY: &str = "Give the certificate (PEM) of the authority that signs those of the controllers: for a joined directory by posthouse directory join --replace --ca-file FILE, for others in the source on the page Directories.";
+const PROVIDE_CA_REMEDY: &str = "Provide the certificate (PEM) of the CA that issues the domain \
+     controllers' certificates. For a joined Active Directory domain, run posthouse directory \
+     join --replace --ca-file FILE. Otherwise, edit the directory connection under Authentication \
+     › Directories.";
 
 impl Membership {
     /// Returns the certificates to trust for a domain, and an optional warning. These are the CAs
@@ -39,13 +42,17 @@ impl Membership {
                 let (days, remedy) =
                     (days(not_after, self.now()), remedy.unwrap_or(PROVIDE_CA_REMEDY));
                 let text = format!(
-                    "Only the certificate that {host} has at the moment is trusted ({cause}). Reading and sign-on stop when it is renewed, in {days} days at the latest. {remedy}"
+                    "Only the current certificate of {host} is trusted ({cause}). Synchronisation \
+                     and sign-in will fail when it is renewed, in {days} days at the latest. \
+                     {remedy}"
                 );
                 (ca(), Some(text))
             }
             Err(error) => {
                 let text = format!(
-                    "Only the certificate that one controller has at the moment is trusted: its authority could not be read from the directory ({error}). The check-up tries again every hour."
+                    "Only the current certificate of one domain controller is trusted, because \
+                     its CA could not be read from the directory ({error}). The health check \
+                     retries every hour."
                 );
                 (ca(), Some(text))
             }
@@ -98,12 +105,13 @@ impl Membership {
         // while the CAs were being looked up.
         let Some(now) = self.source(spec.id).filter(|now| now.ca == spec.ca) else { return Ok(()) };
         let text = format!(
-            "the source {} trusts the authorities of {} instead of one controller's own certificate",
+            "the directory connection {} now trusts the CAs of {} instead of the certificate of \
+             one domain controller",
             spec.name, spec.directory_domain
         );
         let changed = SourceSpec { ca, ..now.as_ref().clone() };
         let changes = vec![Change::PutSource(Box::new(changed)), Change::Audit(text)];
-        self.write(Actor::System("check-up".to_owned()), changes).await
+        self.write(Actor::System("health check".to_owned()), changes).await
     }
 }
 
@@ -131,21 +139,25 @@ pub(super) fn check_certificate(
     match (pinned, stored) {
         (Some((cause, remedy)), _) if left * DAY < MANUAL_RENEWAL_WARNING => warn(
             format!(
-                "only the certificate {subject} is trusted ({cause}), and it ends in {left} days: reading and sign-on stop when it is renewed"
+                "only the certificate {subject} is trusted ({cause}), and it expires in {left} \
+                 days; synchronisation and sign-in will fail when it is renewed"
             ),
             remedy,
         ),
         (None, Some(stored)) if stored * DAY < MANUAL_RENEWAL_WARNING => warn(
-            format!("the certificate of the authority that is trusted ends in {stored} days"),
-            "Renew it, and give the new one as well: for a joined directory by posthouse directory join --replace --ca-file FILE, for others in the source on the page Directories.",
+            format!("the trusted CA certificate expires in {stored} days"),
+            "Renew the CA certificate and provide the new one as well. For a joined Active \
+             Directory domain, run posthouse directory join --replace --ca-file FILE. Otherwise, \
+             edit the directory connection under Authentication › Directories.",
         ),
         (None, _) if left * DAY < AUTO_RENEWAL_WARNING => warn(
-            format!("the certificate {subject} ends in {left} days"),
-            "Renew it on the controller: it has not been renewed by itself.",
+            format!("the certificate {subject} expires in {left} days"),
+            "Renew the certificate on the domain controller. It has not been renewed \
+             automatically.",
         ),
         (pinned, _) => {
-            let how = if pinned.is_some() { "trusted, and no other" } else { "trusted" };
-            findings.ok("certificate", format!("{how}; {subject} is good for {left} days"));
+            let how = if pinned.is_some() { "trusted (pinned)" } else { "trusted" };
+            findings.ok("certificate", format!("{how}; {subject} is valid for {left} days"));
         }
     }
 }
@@ -171,10 +183,10 @@ mod tests {
             pem: String::new(),
         };
         for (days, pinned, verdict, part) in [
-            (61, Some(("why", "how")), CheckStatus::Ok, "no other"),
-            (59, Some(("why", "how")), CheckStatus::Warning, "stop when it is renewed"),
+            (61, Some(("why", "how")), CheckStatus::Ok, "pinned"),
+            (59, Some(("why", "how")), CheckStatus::Warning, "fail when it is renewed"),
             (59, None, CheckStatus::Ok, "59 days"),
-            (29, None, CheckStatus::Warning, "CN=dc1 ends in 29 days"),
+            (29, None, CheckStatus::Warning, "CN=dc1 expires in 29 days"),
         ] {
             let probe = DomainProbe {
                 trusted: true,

@@ -47,21 +47,26 @@ impl AccessRule {
     /// rule is valid.
     pub fn problem(&self) -> Option<(&'static str, String)> {
         if self.name.trim().is_empty() || self.name.len() > 200 {
-            return Some(("name", "a rule has a name of at most 200 bytes".to_owned()));
+            return Some(("name", "the rule name must be 1 to 200 bytes long".to_owned()));
         }
         if let Some(word) = self.services.iter().find(|word| Service::from_keyword(word).is_none())
         {
             return Some(("services", format!("there is no service {word:?}")));
         }
         if self.networks.len() > MAX_NETWORKS {
-            return Some(("networks", format!("a rule has at most {MAX_NETWORKS} networks")));
+            return Some(("networks", format!("a rule can have at most {MAX_NETWORKS} networks")));
         }
         let is_named = |text: &str| {
             text.starts_with('@') && network_group_names(text).is_ok_and(|n| n.len() == 1)
         };
         let bad =
             self.networks.iter().find(|text| !is_named(text) && Network::parse(text).is_none());
-        bad.map(|text| ("networks", format!("{text:?} is not a network, such as 192.0.2.0/24")))
+        bad.map(|text| {
+            (
+                "networks",
+                format!("{text:?} is not a valid network; use a form such as 192.0.2.0/24"),
+            )
+        })
     }
 
     fn applies_to(&self, service: Service) -> bool {
@@ -204,7 +209,7 @@ fn evaluate(
     }
     let names: Vec<_> = effective.iter().map(|(rule, _)| format!("{:?}", rule.name)).collect();
     Err(AuthError::NotAllowedHere(format!(
-        "{} is not allowed from {address} by {}",
+        "{} is not allowed from {address} by the access rules: {}",
         service.title(),
         names.join(", ")
     )))

@@ -62,11 +62,12 @@ pub(crate) fn audit_delegate_access(
         return;
     }
     let (name, by) = (escaped(&mailbox.name), origin.service.title());
-    let text = format!("opens the shared mailbox {name} ({by}) from {}", origin.address);
+    let text = format!("opened the shared mailbox {name} ({by}) from {}", origin.address);
     let written = ctx.directory.change(Actor::Account(delegate.id), Change::Audit(text));
     tokio::spawn(async move {
         if let Err(error) = written.await {
-            tracing::warn!(target: "warning", %error, "who opened a shared mailbox is not in the audit log");
+            tracing::warn!(target: "warning", %error,
+                "cannot record shared mailbox access in the audit log");
         }
     });
 }

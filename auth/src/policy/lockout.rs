@@ -208,10 +208,11 @@ impl Lockout {
     fn reset_failures(&self, subject: LockoutSubject) {
         self.state.lock().reset(subject);
         let Some(change) = self.shared.reset(subject) else { return };
-        let published = self.directory.change(Actor::System("lock-out".to_owned()), change);
+        let published = self.directory.change(Actor::System("lockout".to_owned()), change);
         tokio::spawn(async move {
             if let Err(error) = published.await {
-                tracing::debug!(target: "debug", %error, "failures still count on other nodes");
+                tracing::debug!(target: "debug", %error,
+                    "cannot reset the failed login count on other nodes");
             }
         });
     }
@@ -232,7 +233,8 @@ impl Lockout {
         if let Some(change) = self.shared.reset(subject)
             && let Err(error) = self.directory.change(actor.clone(), change).await
         {
-            tracing::warn!(target: "warning", %error, "failures still count on other nodes");
+            tracing::warn!(target: "warning", %error,
+                "cannot reset the failed login count on other nodes");
         }
         if self.directory.ephemeral(SPACE, &subject.key()).is_none() {
             return;
@@ -245,7 +247,7 @@ impl Lockout {
             only_new: false,
         };
         if let Err(error) = self.directory.change(actor, change).await {
-            tracing::warn!(target: "error", %error, "a lock-out could not be ended");
+            tracing::warn!(target: "error", %error, "cannot clear a lockout");
         }
     }
 }
@@ -265,7 +267,7 @@ async fn replicate(
             only_new: false,
         };
         let changes = batch.iter().map(put).collect();
-        let actor = Actor::System("lock-out".to_owned());
+        let actor = Actor::System("lockout".to_owned());
         match directory.change(actor, Change::All(changes)).await {
             Ok(()) => {
                 let mut state = state.lock();
@@ -278,7 +280,8 @@ async fn replicate(
             // The locks could not be replicated, so they apply on this node only, until they
             // expire. Other nodes keep their own counts.
             Err(error) => {
-                tracing::warn!(target: "warning", %error, "a lock-out holds on this node only");
+                tracing::warn!(target: "warning", %error,
+                    "cannot replicate a lockout; it applies on this node only");
             }
         }
         batch.clear();

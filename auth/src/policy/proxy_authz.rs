@@ -77,7 +77,10 @@ impl ProxyGrant {
     /// grant is valid.
     pub fn problem(&self) -> Option<(&'static str, String)> {
         if self.networks.len() > MAX_NETWORKS_LEN {
-            return Some(("networks", format!("at most {MAX_NETWORKS_LEN} bytes")));
+            return Some((
+                "networks",
+                format!("the list can be at most {MAX_NETWORKS_LEN} bytes long"),
+            ));
         }
         if let Err(text) = network_group_names(&self.networks) {
             return Some(("networks", text));
@@ -85,10 +88,13 @@ impl ProxyGrant {
         let known =
             |word: &&String| PROXY_SERVICES.iter().any(|service| service.keyword() == **word);
         if let Some(word) = self.services.iter().find(|word| !known(word)) {
-            return Some(("services", format!("nobody can act as others by {word:?}")));
+            return Some((
+                "services",
+                format!("the service {word:?} does not support acting as another user"),
+            ));
         }
         let many = |list: &[Uuid]| list.len() > MAX_TARGETS;
-        let text = || format!("at most {MAX_TARGETS}: use a group");
+        let text = || format!("at most {MAX_TARGETS} entries are allowed; use a group");
         match (many(&self.accounts), many(&self.domains)) {
             (true, _) => Some(("accounts", text())),
             (_, true) => Some(("domains", text())),
@@ -217,7 +223,8 @@ impl ProxyAuthorizer {
         metrics::counter!("posthouse_auth_proxy_total").increment(1);
         tracing::warn!(
             target: "security", service = origin.service.kerberos_name(), address = %origin.address,
-            name = %escaped(&service.name), acts_as = %escaped(&target.account.name), "acts as somebody else"
+            name = %escaped(&service.name), acts_as = %escaped(&target.account.name),
+                "service account acting as another user"
         );
         // The session also depends on the service account's own credentials and grant. Acting as an
         // administrator gives access to the mailbox but no administrative rights.
@@ -235,13 +242,14 @@ async fn audit_proxy_login(
     origin: &LoginOrigin,
 ) -> Result<(), AuthError> {
     let (by, address) = (origin.service.title(), origin.address);
-    let text = format!("acts as {} by {mechanism} ({by}) from {address}", escaped(target));
+    let text = format!("acted as {} using {mechanism} ({by}) from {address}", escaped(target));
     let written = ctx.directory.change(Actor::Account(service), Change::Audit(text));
-    let down = |cause: String| AuthError::DirectoryDown(format!("the audit log: {cause}"));
+    let down =
+        |cause: String| AuthError::DirectoryDown(format!("cannot write to the audit log: {cause}"));
     match timeout(AUDIT_TIMEOUT, written).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(error)) => Err(down(error.to_string())),
-        Err(_) => Err(down("no answer in time".to_owned())),
+        Err(_) => Err(down("timed out".to_owned())),
     }
 }
 
@@ -303,7 +311,7 @@ mod tests {
         for (name, rights) in [
             ("tool", Rights::None),
             ("root-tool", Rights::Full),
-            ("stranger", Rights::None),
+            ("no-rights", Rights::None),
             ("anna", Rights::None),
             ("boss", Rights::OwnDomain),
         ] {
@@ -327,7 +335,7 @@ mod tests {
             ("tool", "nobody", Err("not_authorized")),
             ("tool", "gone", Err("disabled")),
             ("root-tool", "boss", Ok("boss")),
-            ("stranger", "anna", Err("not_authorized")),
+            ("no-rights", "anna", Err("not_authorized")),
             ("anna", "tool", Err("not_authorized")),
         ] {
             let before = fake.audit.lock().len();

@@ -71,7 +71,8 @@ fn put(key: Vec<u8>, value: Option<Vec<u8>>, expires: Timestamp, only_new: bool)
 }
 
 fn throttled() -> AuthError {
-    let text = "several passwords were sent to the directory that were wrong or had no answer; the next is not, so that the account is not locked there";
+    let text = "several password attempts failed or timed out in the directory; further attempts \
+         are blocked to prevent a lockout there";
     AuthError::LockedOut(text.to_owned())
 }
 
@@ -289,7 +290,7 @@ impl UpstreamThrottle {
 }
 
 fn actor() -> Actor {
-    Actor::System("sign-on".to_owned())
+    Actor::System("authentication".to_owned())
 }
 
 #[cfg(test)]

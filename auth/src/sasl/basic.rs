@@ -10,10 +10,11 @@ use crate::{
 pub(crate) fn parse(input: &[u8]) -> Result<(&str, &str), AuthError> {
     let malformed = |text: &str| AuthError::Malformed(text.to_owned());
     if input.len() > MAX_NAME_LEN + MAX_PASSWORD_LEN + 1 {
-        return Err(malformed("name and password are too long"));
+        return Err(malformed("the user name and password are too long"));
     }
-    let text = std::str::from_utf8(input).map_err(|_| malformed("Basic is not UTF-8"))?;
-    text.split_once(':').ok_or_else(|| malformed("Basic needs a colon"))
+    let text =
+        std::str::from_utf8(input).map_err(|_| malformed("the Basic credentials are not UTF-8"))?;
+    text.split_once(':').ok_or_else(|| malformed("the Basic credentials contain no colon"))
 }
 
 #[cfg(test)]

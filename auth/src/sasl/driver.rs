@@ -37,7 +37,7 @@ impl SaslDriver {
     /// Processes the client's response to the last challenge.
     pub async fn step(&mut self, response: &[u8]) -> Step {
         let Some(mut exchange) = self.exchange.take() else {
-            return Step::Failed(AuthError::Malformed("no exchange is under way".into()));
+            return Step::Failed(AuthError::Malformed("no exchange is in progress".into()));
         };
         let step = exchange.step(response).await;
         if matches!(step, Step::Challenge(_)) {
@@ -137,13 +137,13 @@ impl Base64Driver {
     pub async fn step(&mut self, line: &[u8]) -> Base64Step {
         match self.unacknowledged.take() {
             Some(identity) if line.is_empty() => return Base64Step::Done { identity, data: None },
-            Some(_) => return Base64Step::Aborted("an empty answer is expected"),
+            Some(_) => return Base64Step::Aborted("expected an empty response"),
             None if line == b"*" => return Base64Step::Aborted("cancelled"),
             None => {}
         }
         let response = match STANDARD.decode(line) {
             Ok(response) if response.len() <= self.profile.max_response => response,
-            _ => return Base64Step::Aborted("no base64, or too long"),
+            _ => return Base64Step::Aborted("invalid base64 or response too long"),
         };
         let step = self.driver.step(&response).await;
         self.encode(step)

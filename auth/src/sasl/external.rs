@@ -54,7 +54,7 @@ fn parse(input: &[u8]) -> Result<&str, AuthError> {
     let text = std::str::from_utf8(input)
         .map_err(|_| malformed("the authorization identity is not UTF-8"))?;
     if text.contains('\0') {
-        return Err(malformed("the authorization identity holds NUL"));
+        return Err(malformed("the authorization identity contains NUL"));
     }
     Ok(text)
 }

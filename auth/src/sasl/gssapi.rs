@@ -107,7 +107,7 @@ impl KerberosExchange {
             KerberosPhase::AwaitLayerChoice(context) => {
                 self.read_layer_choice(context, input).await
             }
-            KerberosPhase::Finished => Err(malformed("the exchange is over")),
+            KerberosPhase::Finished => Err(malformed("the exchange has already finished")),
         }
     }
 
@@ -133,10 +133,10 @@ impl KerberosExchange {
         };
         self.principal.clone_from(&client.principal);
         if self.header.is_none() {
-            return Err(malformed("no ticket was seen"));
+            return Err(malformed("no ticket was received"));
         }
         let ap_req = self.ap_req.as_deref().and_then(EncryptedAuthenticator::parse);
-        let authenticator = ap_req.ok_or_else(|| malformed("no authenticator was seen"))?;
+        let authenticator = ap_req.ok_or_else(|| malformed("no authenticator was received"))?;
         replay_cache::check_and_record(&self.inner.replays, authenticator.cipher).await?;
         let account = principal::account(&*self.inner.directory, &client)?;
         self.account = Some(account.clone());
@@ -159,14 +159,14 @@ impl KerberosExchange {
             GssToken::Ntlm | GssToken::Spnego { kerberos: false, ntlm: true, .. } => {
                 return Err(AuthError::NotAvailable("NTLM".to_owned()));
             }
-            GssToken::Unknown => return Err(malformed("this is not a Kerberos token")),
+            GssToken::Unknown => return Err(malformed("the token is not a Kerberos token")),
             // The token is rejected here because the library would not fail: it would reply with an
             // empty token and wait for another.
-            GssToken::Kerberos(None) => return Err(malformed("this is not an AP-REQ")),
+            GssToken::Kerberos(None) => return Err(malformed("the token is not an AP-REQ")),
             GssToken::Spnego { .. } | GssToken::SpnegoResponse(_)
                 if self.mechanism == Mechanism::Gssapi =>
             {
-                return Err(malformed("SPNEGO within GSSAPI"));
+                return Err(malformed("SPNEGO is not allowed within GSSAPI"));
             }
             GssToken::Spnego { kerberos: false, .. } => {
                 return Err(AuthError::NotAvailable("SPNEGO without Kerberos".to_owned()));
@@ -177,7 +177,7 @@ impl KerberosExchange {
         let Some(ap_req) = token.ap_req() else { return Ok(()) };
         self.ap_req = Some(ap_req.to_vec());
         let header =
-            TicketHeader::parse(ap_req).ok_or_else(|| malformed("the AP-REQ is damaged"))?;
+            TicketHeader::parse(ap_req).ok_or_else(|| malformed("the AP-REQ is invalid"))?;
         let keytab = &self.acceptor.keytab.entries;
         if !principal::is_local_service(
             &header,
@@ -188,10 +188,10 @@ impl KerberosExchange {
             return Err(AuthError::WrongService(crate::error::escaped(&header.principal())));
         }
         if header.user_to_user {
-            return Err(AuthError::Kerberos("user-to-user tickets are not taken".to_owned()));
+            return Err(AuthError::Kerberos("user-to-user tickets are not accepted".to_owned()));
         }
         let authenticator = EncryptedAuthenticator::parse(ap_req)
-            .ok_or_else(|| malformed("the AP-REQ is cut off"))?;
+            .ok_or_else(|| malformed("the AP-REQ is truncated"))?;
         // A weak session key is rejected here. If the ticket itself is encrypted with a weak key,
         // the library rejects it instead, with an error that explains the cause.
         let is_allowed =
@@ -224,7 +224,8 @@ impl KerberosExchange {
         let response: Result<_, GssError> = self.blocking(move || context.unwrap(&input)).await?;
         let response = response.map_err(|error| AuthError::Malformed(error.text))?;
         let authzid = security_layer::parse_response(&response)?;
-        let account = self.account.clone().ok_or_else(|| malformed("no account"))?;
+        let account =
+            self.account.clone().ok_or_else(|| malformed("no account was authenticated"))?;
         let identity = self.identity(account)?;
         let identity = self.inner.proxy.authorize(identity, authzid, &self.origin).await?;
         Ok(Step::Done { identity, last: None })

@@ -61,9 +61,9 @@ impl NtlmExchange {
                 let login = ntlm_response::verify(inner, *pending, input.to_vec(), origin).await?;
                 Ok(NtlmStep::Authenticated(login))
             }
-            NtlmPhase::Finished => {
-                Err(self.record_failure(AuthError::Malformed("the exchange is over".to_owned())))
-            }
+            NtlmPhase::Finished => Err(self.record_failure(AuthError::Malformed(
+                "the exchange has already finished".to_owned(),
+            ))),
         }
     }
 

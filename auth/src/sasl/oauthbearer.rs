@@ -38,8 +38,9 @@ fn parse(input: &[u8]) -> Result<Option<InitialResponse<'_>>, AuthError> {
         return Err(malformed("the message is too long"));
     }
     let text = std::str::from_utf8(input).map_err(|_| malformed("the message is not UTF-8"))?;
-    let (header, rest) =
-        text.split_once(SEPARATOR).ok_or_else(|| malformed("the message has no pairs"))?;
+    let (header, rest) = text
+        .split_once(SEPARATOR)
+        .ok_or_else(|| malformed("the message has no key/value pairs"))?;
     let authzid = match header.strip_suffix(',').and_then(|header| header.split_once(',')) {
         // OAUTHBEARER does not support channel binding (§3.1).
         Some(("n" | "y", "")) => "",
@@ -49,32 +50,33 @@ fn parse(input: &[u8]) -> Result<Option<InitialResponse<'_>>, AuthError> {
         _ => return Err(malformed("the message has no GS2 header")),
     };
     if authzid.len() > MAX_NAME_LEN || authzid.contains(['\0', '=']) {
-        return Err(malformed("the authorization identity is too long or not a name"));
+        return Err(malformed("the authorization identity is too long or invalid"));
     }
     // Each pair ends with a separator, and one more separator ends the list.
     let whole = |pairs: &&str| pairs.is_empty() || pairs.ends_with(SEPARATOR);
     let pairs = rest.strip_suffix(SEPARATOR).filter(whole);
-    let pairs = pairs.ok_or_else(|| malformed("the message is cut off"))?;
+    let pairs = pairs.ok_or_else(|| malformed("the message is truncated"))?;
     let mut authorization = None;
     for (number, pair) in pairs.split_terminator(SEPARATOR).enumerate() {
-        let (key, value) = pair.split_once('=').ok_or_else(|| malformed("a pair has no ="))?;
+        let (key, value) =
+            pair.split_once('=').ok_or_else(|| malformed("a key/value pair has no ="))?;
         let named = !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_alphabetic());
         let visible = |b: u8| matches!(b, b' '..=b'~' | b'\t' | b'\r' | b'\n');
         if number >= MAX_PAIRS || !named || !value.bytes().all(visible) {
-            return Err(malformed("a pair is not of the expected form, or there are too many"));
+            return Err(malformed("a key/value pair is invalid, or there are too many"));
         }
         if key == "auth" && authorization.replace(value).is_some() {
-            return Err(malformed("two tokens"));
+            return Err(malformed("the message contains two tokens"));
         }
     }
-    let authorization = authorization.ok_or_else(|| malformed("there is no token"))?;
+    let authorization = authorization.ok_or_else(|| malformed("the message contains no token"))?;
     if authorization.is_empty() {
         return Ok(None);
     }
     let (scheme, token) = authorization.split_once(' ').unwrap_or((authorization, ""));
     let token = token.trim_matches(' ');
     if !scheme.eq_ignore_ascii_case("bearer") || !is_token(token) {
-        return Err(malformed("this is not a bearer token"));
+        return Err(malformed("the token is not a bearer token"));
     }
     Ok(Some(InitialResponse { authzid, token }))
 }
@@ -118,7 +120,7 @@ impl BearerExchange {
             // The content of the client's reply is ignored.
             BearerPhase::ErrorSent(reason) => Step::Failed(reason),
             BearerPhase::Finished => {
-                self.fail(anonymous_failure(malformed("the exchange is over")))
+                self.fail(anonymous_failure(malformed("the exchange has already finished")))
             }
         }
     }
@@ -127,13 +129,14 @@ impl BearerExchange {
         let message = match parse(input) {
             Ok(Some(message)) => message,
             Ok(None) => {
-                let failure = anonymous_failure(AuthError::Token("there is none".to_owned()));
+                let failure =
+                    anonymous_failure(AuthError::Token("the client sent no token".to_owned()));
                 return self.send_error_challenge("invalid_token", failure);
             }
             Err(reason) => return self.fail(anonymous_failure(reason)),
         };
         let verified = self.verifier.verify(message.token, &self.origin);
-        let timed_out = |_| Err(TokenError::Unavailable("no answer in time".to_owned()));
+        let timed_out = |_| Err(TokenError::Unavailable("token verification timed out".to_owned()));
         let name =
             match tokio::time::timeout(VERIFY_TIMEOUT, verified).await.unwrap_or_else(timed_out) {
                 Ok(name) => name,

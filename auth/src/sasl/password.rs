@@ -143,9 +143,10 @@ fn spawn_backfill(inner: &Arc<AuthState>, account: &Arc<Account>, attempt: &Pass
         if changes.is_empty() {
             return;
         }
-        let actor = Actor::System("sign-on".to_owned());
+        let actor = Actor::System("authentication".to_owned());
         if let Err(error) = inner.directory.change(actor, Change::All(changes)).await {
-            tracing::debug!(target: "debug", %error, "what belongs to a password was not kept");
+            tracing::debug!(target: "debug", %error,
+                "cannot store the data derived from a password");
         }
     });
 }
@@ -215,8 +216,9 @@ async fn verify_password(
         // The web UI rejects app passwords, because a web session could be used to create more app
         // passwords.
         AppPasswordMatch::Valid(_) if admission::prompts_for_totp(*mechanism, origin.service) => {
-            let reason =
-                AuthError::NotAllowedHere("an application password is not for pages".into());
+            let reason = AuthError::NotAllowedHere(
+                "app passwords cannot be used to sign in with a web browser".into(),
+            );
             return Err(fail_after_dummy_hash(inner, password, reason).await);
         }
         AppPasswordMatch::Valid(id) => {
@@ -229,7 +231,7 @@ async fn verify_password(
         }
         AppPasswordMatch::OtherService => {
             let service = origin.service.title();
-            let text = format!("the application password is not for {service}");
+            let text = format!("the app password is not valid for {service}");
             return Err(
                 fail_after_dummy_hash(inner, password, AuthError::NotAllowedHere(text)).await
             );
@@ -335,7 +337,8 @@ async fn verify_from_cache(
     match inner.verifier_cache.verify(&account, password).await {
         Some(true) => {
             metrics::counter!("posthouse_auth_cached_total").increment(1);
-            tracing::warn!(target: "security", name = %escaped(&account.name), why = ?text, "signed on by the verifier of an earlier sign-on");
+            tracing::warn!(target: "security", name = %escaped(&account.name), why = ?text,
+                "login verified against cached credentials");
             Ok((account, None))
         }
         Some(false) => Err(AuthError::WrongPassword),
@@ -371,7 +374,9 @@ impl AuthState {
         };
         let subject = LockoutSubject::SecondFactor(account);
         if self.lockout.is_locked(subject, self.now()) {
-            return Err(AuthError::LockedOut("too many wrong codes for this account".to_owned()));
+            return Err(AuthError::LockedOut(
+                "too many incorrect two-factor codes for this account".to_owned(),
+            ));
         }
         if !self.totp_verify(&self.used_codes, account, code).await {
             return Err(AuthError::SecondFactorWrong);

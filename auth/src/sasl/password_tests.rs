@@ -37,24 +37,34 @@ async fn failures_have_specific_errors_and_generic_client_message() {
     let (_fake, auth, _folder) = with_ada().await;
     let long = "x".repeat(2_000);
     for (name, password, reason, text) in [
-        ("ada", "wrong", AuthError::WrongPassword, "sign-on failed"),
-        ("ada", "", AuthError::WrongPassword, "sign-on failed"),
-        ("bob", "correct horse", AuthError::UnknownUser, "sign-on failed"),
-        ("*", "correct horse", AuthError::UnknownUser, "sign-on failed"),
-        ("ada)(uid=*", "correct horse", AuthError::UnknownUser, "sign-on failed"),
+        ("ada", "wrong", AuthError::WrongPassword, "authentication failed"),
+        ("ada", "", AuthError::WrongPassword, "authentication failed"),
+        ("bob", "correct horse", AuthError::UnknownUser, "authentication failed"),
+        ("*", "correct horse", AuthError::UnknownUser, "authentication failed"),
+        ("ada)(uid=*", "correct horse", AuthError::UnknownUser, "authentication failed"),
         (
             "",
             "x",
             AuthError::Malformed("the name is empty or too long".into()),
-            "malformed sign-on",
+            "malformed authentication request",
         ),
-        ("ada\0", "x", AuthError::Malformed("the name holds NUL".into()), "malformed sign-on"),
-        ("ada", "x\0", AuthError::Malformed("the password holds NUL".into()), "malformed sign-on"),
+        (
+            "ada\0",
+            "x",
+            AuthError::Malformed("the name contains NUL".into()),
+            "malformed authentication request",
+        ),
+        (
+            "ada",
+            "x\0",
+            AuthError::Malformed("the password contains NUL".into()),
+            "malformed authentication request",
+        ),
         (
             "ada",
             &long,
             AuthError::Malformed("the password is too long".into()),
-            "malformed sign-on",
+            "malformed authentication request",
         ),
     ] {
         let got = login(&auth, name, password).await.unwrap_err();
@@ -76,7 +86,7 @@ async fn disabled_or_expired_state_is_hidden_from_client() {
         user.expires = Some(Timestamp(1));
     });
     let reason = login(&auth, "ada", "correct horse").await.unwrap_err();
-    assert_eq!((reason.client_message(), reason), ("sign-on failed", AuthError::Expired));
+    assert_eq!((reason.client_message(), reason), ("authentication failed", AuthError::Expired));
 }
 
 #[tokio::test]
@@ -99,15 +109,15 @@ async fn plain_and_login_exchanges() {
     for (mechanism, messages, outcome) in [
         ("plain", &["\0ada\0correct horse"][..], "done"),
         ("PLAIN", &["ada\0ada\0correct horse"], "done"),
-        ("PLAIN", &["bob\0ada\0correct horse"], "may not act as bob"),
-        ("PLAIN", &["nobody\0ada\0correct horse"], "may not act as nobody"),
-        ("PLAIN", &["\0ada\0wrong"], "wrong name or password"),
-        ("PLAIN", &["\0bob\0"], "wrong name or password"),
+        ("PLAIN", &["bob\0ada\0correct horse"], "not authorised to act as bob"),
+        ("PLAIN", &["nobody\0ada\0correct horse"], "not authorised to act as nobody"),
+        ("PLAIN", &["\0ada\0wrong"], "incorrect user name or password"),
+        ("PLAIN", &["\0bob\0"], "incorrect user name or password"),
         ("PLAIN", &["ada"], "malformed"),
         ("PLAIN", &["\0ada\0wrong", "\0ada\0correct horse"], "malformed"), // An exchange allows only one attempt.
         ("LOGIN", &["ada"], "Password:"),
         ("login", &["ada", "correct horse"], "done"),
-        ("LOGIN", &["ada", "wrong"], "wrong name or password"),
+        ("LOGIN", &["ada", "wrong"], "incorrect user name or password"),
         ("LOGIN", &["", "wrong"], "malformed"),
         ("LOGIN", &["ada", "correct horse", "x"], "malformed"),
     ] {

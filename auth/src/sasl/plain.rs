@@ -17,13 +17,14 @@ pub(crate) fn parse(input: &[u8]) -> Result<PlainMessage<'_>, AuthError> {
     if input.len() > 2 * MAX_NAME_LEN + MAX_PASSWORD_LEN + 2 {
         return Err(malformed("the PLAIN message is too long"));
     }
-    let text = std::str::from_utf8(input).map_err(|_| malformed("PLAIN is not UTF-8"))?;
+    let text =
+        std::str::from_utf8(input).map_err(|_| malformed("the PLAIN message is not UTF-8"))?;
     let mut parts = text.split('\0');
     match (parts.next(), parts.next(), parts.next(), parts.next()) {
         (Some(authzid), Some(authcid), Some(passwd), None) => {
             Ok(PlainMessage { authzid, authcid, passwd })
         }
-        _ => Err(malformed("PLAIN needs exactly two NUL")),
+        _ => Err(malformed("the PLAIN message must contain exactly two NUL bytes")),
     }
 }
 

@@ -88,9 +88,9 @@ impl ScramExchange {
         let result = match std::mem::replace(&mut self.phase, ScramPhase::Finished) {
             ScramPhase::First => self.handle_client_first(input).map(Step::Challenge),
             ScramPhase::Final(pending) => self.handle_client_final(&pending, input).await,
-            ScramPhase::Finished => {
-                Err(anonymous_failure(AuthError::Malformed("the exchange is over".to_owned())))
-            }
+            ScramPhase::Finished => Err(anonymous_failure(AuthError::Malformed(
+                "the exchange has already finished".to_owned(),
+            ))),
         };
         match result {
             Ok(step) => step,
@@ -133,7 +133,7 @@ impl ScramExchange {
         let plus = self.mechanism == Mechanism::ScramSha256Plus;
         let data = match message.flag {
             CbindFlag::Used(kind) if plus => {
-                let unknown = || AuthError::NotAvailable(format!("channel binding by {kind}"));
+                let unknown = || AuthError::NotAvailable(format!("channel binding type {kind}"));
                 binding(&self.origin, kind).ok_or_else(unknown)?
             }
             CbindFlag::Used(_) => {
@@ -191,7 +191,7 @@ impl ScramExchange {
     ) -> Result<(Arc<Account>, [u8; HASH_LEN]), AuthError> {
         let message = message::client_final(input)?;
         if message.nonce != pending.nonce {
-            return Err(AuthError::Malformed("the nonce is not that of this exchange".to_owned()));
+            return Err(AuthError::Malformed("the nonce does not match".to_owned()));
         }
         if message.binding != pending.binding {
             return Err(AuthError::ChannelBinding);
@@ -201,7 +201,7 @@ impl ScramExchange {
         self.check_lockout(pending.account.as_deref())?;
         let account = pending.account.clone().ok_or(AuthError::UnknownUser)?;
         if pending.is_dummy {
-            return Err(AuthError::NotKept("keys for SCRAM".to_owned()));
+            return Err(AuthError::NotKept("SCRAM keys".to_owned()));
         }
         // The password may have been changed since the first message, so the current state is
         // checked.

@@ -12,7 +12,7 @@ pub(crate) const OFFER: [u8; 4] = [1, 0, 0, 0];
 pub(crate) fn parse_response(message: &[u8]) -> Result<&str, AuthError> {
     let malformed = |text: &str| AuthError::Malformed(text.to_owned());
     let Some((&[choice, _, _, _], authzid)) = message.split_first_chunk::<4>() else {
-        return Err(malformed("the security layer answer is too short"));
+        return Err(malformed("the security layer response is too short"));
     };
     if choice != OFFER[0] {
         return Err(malformed("the client chose a security layer that was not offered"));
@@ -23,7 +23,7 @@ pub(crate) fn parse_response(message: &[u8]) -> Result<&str, AuthError> {
     let authzid = std::str::from_utf8(authzid)
         .map_err(|_| malformed("the authorization identity is not UTF-8"))?;
     if authzid.contains('\0') {
-        return Err(malformed("the authorization identity holds NUL"));
+        return Err(malformed("the authorization identity contains NUL"));
     }
     Ok(authzid)
 }

@@ -79,7 +79,7 @@ impl SpnegoExchange {
                 self.continue_with(step, SpnegoState::Ntlm(negotiation))
             }
             SpnegoState::Begin | SpnegoState::Finished => {
-                let reason = AuthError::Malformed("the exchange is over".to_owned());
+                let reason = AuthError::Malformed("the exchange has already finished".to_owned());
                 Step::Failed(self.record_failure(reason))
             }
         }
@@ -149,8 +149,9 @@ impl NtlmNegotiation {
             (init.token.filter(|_| !self.mic_needed), None)
         } else {
             let parsed = NegTokenResp::parse(input).ok_or_else(|| {
-                self.ntlm
-                    .record_failure(AuthError::Malformed("this is not a NegTokenResp".to_owned()))
+                self.ntlm.record_failure(AuthError::Malformed(
+                    "the token is not a NegTokenResp".to_owned(),
+                ))
             })?;
             (parsed.token, parsed.mic)
         };
@@ -158,7 +159,7 @@ impl NtlmNegotiation {
             if first {
                 return Ok(Step::Challenge(encode_response(state, true, None, None)));
             }
-            let reason = AuthError::Malformed("there is no NTLM message inside".to_owned());
+            let reason = AuthError::Malformed("the token contains no NTLM message".to_owned());
             return Err(self.ntlm.record_failure(reason));
         };
         match self.ntlm.advance(token).await? {
@@ -186,13 +187,13 @@ impl NtlmNegotiation {
         let altered = |text: &str| AuthError::Ntlm(NtlmError::Altered(text.to_owned()));
         let Some(mic) = mic else {
             if self.mic_needed {
-                return Err(altered("the list of mechanisms is not signed"));
+                return Err(altered("the mechListMIC is missing"));
             }
             return Ok(None);
         };
         let (key, flags) = (&login.session.key, login.session.flags);
         if !ntlm::is_first_signature(key, flags, Side::Client, &self.mech_list, mic) {
-            return Err(altered("the list of mechanisms is signed wrongly"));
+            return Err(altered("the mechListMIC is invalid"));
         }
         let server_mic = ntlm::first_signature(key, flags, Side::Server, &self.mech_list);
         Ok(server_mic.map(|signature| signature.to_vec()))

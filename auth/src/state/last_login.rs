@@ -90,9 +90,10 @@ async fn write_loop(directory: Arc<dyn DirectoryAccess>, mut receiver: mpsc::Rec
             only_new: false,
         };
         let changes = batch.drain(..).map(put).collect();
-        let written = directory.change(Actor::System("sign-on".to_owned()), Change::All(changes));
+        let written =
+            directory.change(Actor::System("authentication".to_owned()), Change::All(changes));
         if let Err(error) = written.await {
-            tracing::debug!(target: "debug", %error, "last sign-ons were not written down");
+            tracing::debug!(target: "debug", %error, "cannot store last login times");
         }
     }
 }

@@ -90,11 +90,11 @@ pub(crate) async fn check_and_record(
                 return Err(AuthError::Replay);
             }
             Ok(Err(error)) => error,
-            Err(_) => ChangeError::Unavailable("no answer in time".to_owned()),
+            Err(_) => ChangeError::Unavailable("timed out".to_owned()),
         };
         let slow = matches!(error, ChangeError::Unavailable(_) | ChangeError::NoQuorum(_));
         if slow && replays.ctx.directory.is_writable() {
-            let text = format!("a used Kerberos authenticator could not be written down: {error}");
+            let text = format!("cannot write to the Kerberos replay cache: {error}");
             return Err(AuthError::DirectoryDown(text));
         }
         error
@@ -102,7 +102,8 @@ pub(crate) async fn check_and_record(
         ChangeError::NoQuorum(String::new())
     };
     metrics::counter!("posthouse_auth_replays_known_here_only_total").increment(1);
-    tracing::warn!(target: "warning", %error, "a used Kerberos authenticator is known on this node only");
+    tracing::warn!(target: "warning", %error,
+        "cannot replicate a Kerberos replay cache entry; it applies on this node only");
     enqueue(replays, key, expires);
     Ok(())
 }
@@ -113,7 +114,7 @@ fn put(key: &Key, expires: Timestamp, only_new: bool) -> Change {
 }
 
 fn actor() -> Actor {
-    Actor::System("sign-on".to_owned())
+    Actor::System("authentication".to_owned())
 }
 
 /// Adds an entry to the backlog. If the backlog is full, the oldest entry, which expires first, is
@@ -157,7 +158,8 @@ async fn flush_backlog(replays: std::sync::Weak<ReplayCache>) {
             replays.backlog.lock().keys.retain(|(queued, _)| !written.contains(queued));
             let number = batch.len();
             skip_delay = true;
-            tracing::info!(target: "security", number, "other nodes know of used Kerberos authenticators again");
+            tracing::info!(target: "security", number,
+                "pending Kerberos replay cache entries replicated");
         }
     }
 }

@@ -93,7 +93,8 @@ impl SessionStore {
             if !allows_local_fallback(&error) {
                 return Err(error);
             }
-            tracing::warn!(target: "warning", %error, "a web session is kept on this node only");
+            tracing::warn!(target: "warning", %error,
+                "cannot replicate a web session; it is valid on this node only");
             metrics::counter!("posthouse_auth_sessions_kept_here_total").increment(1);
             self.own.lock().put(key, Arc::new(value), expires, now);
         } else {
@@ -162,7 +163,7 @@ impl SessionStore {
         self.used.lock().put(key, now, expires, now);
         let (value, account) = (serde_json::to_vec(&now).ok(), session.grant.account);
         if let Err(error) = self.put((LAST_USE_SPACE, &key), value, expires, account).await {
-            tracing::debug!(%error, "the use of a web session is known on this node only");
+            tracing::debug!(%error, "cannot replicate the last use of a web session");
         }
     }
 
@@ -244,7 +245,7 @@ impl SessionStore {
         let written = self.directory.change(Actor::Account(account), change);
         tokio::time::timeout(WRITE_TIMEOUT, written)
             .await
-            .unwrap_or_else(|_| Err(ChangeError::Unavailable("no answer in time".to_owned())))
+            .unwrap_or_else(|_| Err(ChangeError::Unavailable("timed out".to_owned())))
     }
 }
 

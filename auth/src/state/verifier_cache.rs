@@ -97,10 +97,10 @@ impl VerifierCache {
                 expires: now.after(ttl),
                 only_new: false,
             };
-            let actor = Actor::System("sign-on".to_owned());
+            let actor = Actor::System("authentication".to_owned());
             if let Err(error) = cached.ctx.directory.change(actor, change).await {
                 cached.fresh.lock().remove(&id);
-                tracing::debug!(target: "debug", %error, "a verifier was not kept");
+                tracing::debug!(target: "debug", %error, "cannot store cached credentials");
             }
         });
     }
@@ -148,14 +148,16 @@ impl VerifierCache {
             expires: self.ctx.now(),
             only_new: false,
         };
-        let removed = self.ctx.directory.change(Actor::System("sign-on".to_owned()), change);
+        let removed = self.ctx.directory.change(Actor::System("authentication".to_owned()), change);
         match tokio::time::timeout(WRITE_TIMEOUT, removed).await {
             Ok(Ok(())) => drop(self.invalidated.lock().remove(&account)),
             Ok(Err(error)) => {
-                tracing::warn!(target: "warning", %error, "an old verifier is forgotten on this node only");
+                tracing::warn!(target: "warning", %error,
+                    "cannot remove cached credentials from other nodes");
             }
             Err(_) => {
-                tracing::warn!(target: "warning", "an old verifier is forgotten on this node only");
+                tracing::warn!(target: "warning",
+                    "timed out removing cached credentials from other nodes");
             }
         }
     }

@@ -95,5 +95,5 @@ impl WriteBatcher {
 }
 
 fn timeout_error() -> ChangeError {
-    ChangeError::Unavailable("no answer in time".to_owned())
+    ChangeError::Unavailable("timed out".to_owned())
 }

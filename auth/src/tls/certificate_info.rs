@@ -46,10 +46,10 @@ impl CertificateInfo {
         let days = (self.validity.1 - now).max(0) / DAY;
         let names = self.names.first().map(|name| format!(" for {name}")).unwrap_or_default();
         let message = match (urgency, days) {
-            (0, _) => format!("the certificate{names} that clients see has ended: they refuse it"),
-            (_, 0) => format!("the certificate{names} that clients see ends today"),
-            (_, 1) => format!("the certificate{names} that clients see ends tomorrow"),
-            _ => format!("the certificate{names} that clients see ends in {days} days"),
+            (0, _) => format!("the TLS certificate{names} has expired, and clients reject it"),
+            (_, 0) => format!("the TLS certificate{names} expires today"),
+            (_, 1) => format!("the TLS certificate{names} expires tomorrow"),
+            _ => format!("the TLS certificate{names} expires in {days} days"),
         };
         (urgency <= 3, message)
     }

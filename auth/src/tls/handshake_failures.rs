@@ -39,9 +39,9 @@ impl HandshakeFailureCause {
     /// Returns a description for the administrator.
     pub const fn description(self) -> &'static str {
         match self {
-            Self::OldVersion => "it knows only versions of TLS before 1.2",
-            Self::NoCommonCipher => "it has no way to encrypt in common with this node",
-            Self::Untrusted => "it does not trust the certificate",
+            Self::OldVersion => "the client supports only TLS versions older than 1.2",
+            Self::NoCommonCipher => "the client has no cipher suite in common with this node",
+            Self::Untrusted => "the client does not trust the certificate",
         }
     }
 
@@ -90,7 +90,8 @@ pub(super) struct HandshakeFailureLog {
 impl HandshakeFailureLog {
     pub(super) fn record(&self, address: IpAddr, error: &io::Error) {
         let Some(cause) = HandshakeFailureCause::from_error(error) else { return };
-        tracing::debug!(target: "security", %address, "a client could not connect: {}", cause.description());
+        tracing::debug!(target: "security", %address,
+            "TLS handshake failed: {}", cause.description());
         if cause != HandshakeFailureCause::Untrusted {
             self.mark_incompatible(address);
         }

@@ -205,14 +205,18 @@ impl AuthContext {
         let invalid = |text: &str| ChangeError::from(ChangeRefusedError::Invalid(text.to_owned()));
         let name = name.trim();
         if name.is_empty() || name.len() > MAX_NAME_LEN || name.chars().any(char::is_control) {
-            return Err(invalid("an application password has a name of at most 100 bytes"));
+            return Err(invalid(
+                "the app password name must be 1 to 100 bytes long, without control characters",
+            ));
         }
         let known = |word: &String| APP_PASSWORD_SERVICES.iter().any(|one| one.keyword() == word);
         if !services.iter().all(known) {
-            return Err(invalid("an application password is for imap, pop3, smtp, ldap or http"));
+            return Err(invalid(
+                "the service of an app password must be imap, pop3, smtp, ldap or http",
+            ));
         }
         if self.app_documents(account).len() >= MAX_PER_ACCOUNT {
-            return Err(invalid("there are 50 application passwords already; take one back first"));
+            return Err(invalid("the account already has 50 app passwords; revoke one first"));
         }
         let (id, text) = (CredentialId(Uuid::new_v4()), generate());
         let document = StoredAppPassword {
@@ -222,10 +226,10 @@ impl AuthContext {
             services,
             created: self.now().0,
         };
-        let change =
-            put_credential(account, id, Some(&document)).ok_or_else(|| invalid("not JSON"))?;
+        let change = put_credential(account, id, Some(&document))
+            .ok_or_else(|| invalid("cannot encode the app password as JSON"))?;
         let audit_entry = Change::Audit(format!(
-            "made the application password {name:?} of {}",
+            "created the app password {name:?} for {}",
             self.account_name(account)
         ));
         self.directory.change(actor, Change::All(vec![change, audit_entry])).await?;
@@ -245,7 +249,7 @@ impl AuthContext {
         let (space, key) = (DocumentSpace::Credential, document_key(account, id));
         let change = Change::PutDocument { space, key, value: None };
         let (name, owner) = (document.name, self.account_name(account));
-        let audit_entry = format!("took back the application password {name:?} of {owner}");
+        let audit_entry = format!("revoked the app password {name:?} of {owner}");
         self.directory.change(actor, Change::All(vec![change, Change::Audit(audit_entry)])).await?;
         Ok(true)
     }
@@ -294,10 +298,11 @@ impl AuthContext {
             expires: now.after(LAST_USE_TTL),
             only_new: false,
         };
-        let written = self.directory.change(Actor::System("sign-on".to_owned()), change);
+        let written = self.directory.change(Actor::System("authentication".to_owned()), change);
         tokio::spawn(async move {
             if let Err(error) = written.await {
-                tracing::debug!(target: "debug", %error, "a last use was not written down");
+                tracing::debug!(target: "debug", %error,
+                    "cannot store the last use of an app password");
             }
         });
     }

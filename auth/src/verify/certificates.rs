@@ -55,7 +55,8 @@ impl ConfiguredCas {
         let wanted = (!pem.is_empty()).then(|| CaVerifier::new(pem));
         self.verifier = wanted.and_then(|verifier| {
             let failed = |error: &String| {
-                tracing::error!(target: "error", %error, "the authorities of client certificates cannot be used");
+                tracing::error!(target: "error", %error,
+                    "cannot load the CAs for client certificates");
             };
             verifier.inspect_err(failed).ok().map(Arc::new)
         });
@@ -100,7 +101,7 @@ impl ClientCertificates {
         &self,
         origin: &LoginOrigin,
     ) -> Result<(Arc<Account>, Option<CredentialId>), CertificateLoginError> {
-        let none = || verify::certificate_error("the client showed none");
+        let none = || verify::certificate_error("the client did not present one");
         let chain = origin
             .certificate
             .as_ref()
@@ -129,9 +130,8 @@ impl ClientCertificates {
         leaf: &rustls_pki_types::CertificateDer<'static>,
     ) -> Result<Arc<Account>, AuthError> {
         let cas = self.cas.read().verifier.clone();
-        let unknown = || {
-            verify::certificate_error("it is not registered, and there is no authority to believe")
-        };
+        let unknown =
+            || verify::certificate_error("it is not registered, and no trusted CA is configured");
         let cas = cas.ok_or_else(unknown)?;
         let chain = origin.certificate.as_ref().ok_or_else(unknown)?;
         cas.check(chain, self.ctx.now())?;

@@ -42,7 +42,7 @@ impl TokenError {
     pub(crate) fn into_auth_error(self) -> AuthError {
         match self {
             Self::Invalid(text) => AuthError::Token(text),
-            Self::InsufficientScope => AuthError::Token("it does not allow this".to_owned()),
+            Self::InsufficientScope => AuthError::Token("its scope is insufficient".to_owned()),
             Self::Unavailable(text) => AuthError::DirectoryDown(text),
         }
     }

@@ -157,14 +157,14 @@ impl AuthContext {
         name: &str,
     ) -> Result<TotpEnrolment, ChangeError> {
         if self.totp_state(account.id).enabled {
-            return Err(invalid("there is a second factor already; turn it off first"));
+            return Err(invalid("two-factor authentication is already enabled; disable it first"));
         }
         let mut bytes = Zeroizing::new([0; SECRET_LEN]);
         rand::rng().fill_bytes(&mut bytes[..]);
         let secret = STANDARD.encode(self.vault.seal(&context(account.id), &bytes[..]));
         let document = StoredTotp { secret, confirmed: false, recovery: Vec::new() };
         let put = put_credential(account.id, fixed::TOTP, Some(&document))
-            .ok_or_else(|| invalid("not JSON"))?;
+            .ok_or_else(|| invalid("cannot encode the credential as JSON"))?;
         self.directory.change(actor, put).await?;
         let text = Zeroizing::new(base32(&bytes[..]));
         let uri = Zeroizing::new(uri(&self.options.host, name, &text));
@@ -181,7 +181,7 @@ impl AuthContext {
         typed: &str,
     ) -> Result<Option<Vec<String>>, ChangeError> {
         let Some(document) = self.totp(account).filter(|document| !document.confirmed) else {
-            return Err(invalid("no second factor is being set up"));
+            return Err(invalid("two-factor authentication setup has not been started"));
         };
         let matched = self
             .totp_secret(account, &document)
@@ -191,9 +191,11 @@ impl AuthContext {
         let recovery = codes.iter().map(|code| self.recovery_hash(account, code)).collect();
         let document = StoredTotp { confirmed: true, recovery, ..document };
         let put = put_credential(account, fixed::TOTP, Some(&document))
-            .ok_or_else(|| invalid("not JSON"))?;
-        let signed_out = self.next_epoch_change(account).ok_or_else(|| invalid("not JSON"))?;
-        let audit_entry = self.totp_audit_entry(account, "turned the second factor on");
+            .ok_or_else(|| invalid("cannot encode the credential as JSON"))?;
+        let signed_out = self
+            .next_epoch_change(account)
+            .ok_or_else(|| invalid("cannot encode the credential as JSON"))?;
+        let audit_entry = self.totp_audit_entry(account, "enabled two-factor authentication");
         // The code is consumed, as it is at login.
         let changes = vec![self.consume_code_change(account, step), put, signed_out, audit_entry];
         match self.directory.change(actor, Change::All(changes)).await {
@@ -223,14 +225,14 @@ impl AuthContext {
             only_new: false,
         });
         let off = Change::PutDocument { space: DocumentSpace::Credential, key, value: None };
-        let audit_entry = self.totp_audit_entry(account, "turned the second factor off");
+        let audit_entry = self.totp_audit_entry(account, "disabled two-factor authentication");
         let changes = [off, audit_entry].into_iter().chain(forget).collect();
         self.directory.change(actor, Change::All(changes)).await?;
         Ok(true)
     }
 
     fn totp_audit_entry(&self, account: AccountId, what: &str) -> Change {
-        Change::Audit(format!("{what} of {}", self.account_name(account)))
+        Change::Audit(format!("{what} for {}", self.account_name(account)))
     }
 
     /// Verifies and consumes a TOTP or recovery code. A code that was already used on any node is
@@ -273,7 +275,8 @@ impl AuthContext {
             return true;
         }
         let change = self.consume_code_change(account, step);
-        let change = self.directory.change(Actor::System("second factor".to_owned()), change);
+        let change =
+            self.directory.change(Actor::System("two-factor authentication".to_owned()), change);
         match tokio::time::timeout(WRITE_TIMEOUT, change).await {
             Ok(Err(ChangeError::Refused(_))) => false,
             Ok(Ok(()) | Err(_)) | Err(_) => true,
@@ -315,7 +318,7 @@ impl AuthContext {
             return false;
         }
         let left = self.totp_state(account).recovery_codes.saturating_sub(1);
-        let audit_entry = format!("used a recovery code ({left} are left)");
+        let audit_entry = format!("used a recovery code ({left} remaining)");
         // Of two concurrent uses, the second finds the marker and fails.
         let once = Change::PutEphemeral {
             space: USED_RECOVERY_SPACE.to_owned(),

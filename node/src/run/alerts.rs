@@ -158,7 +158,7 @@ mod tests {
             }
             let messages = inbox(parts).await;
             assert_eq!(messages.len(), 1, "{start} start: {messages:?}");
-            for part in ["ends in 2 days", "custom-cert.pem", "Subject: The mail server's"] {
+            for part in ["expires in 2 days", "custom-cert.pem", "Subject: The mail server's"] {
                 assert!(messages[0].contains(part), "{part}: {}", messages[0]);
             }
             assert!(!last_sent.is_empty(), "{start}");

@@ -112,7 +112,8 @@ fn cluster_joined_by_fingerprint_survives_certificate_renewal() {
         let node = node(NodeOptions::default())?;
         // The directory publishes no CA, so the join warns about certificate renewal.
         let output_text = output_to_string(&join_by_fingerprint(&node, &lab, &[])?);
-        for part in ["Only the certificate that dc1.", "stop when it is renewed", "--ca-file"] {
+        for part in ["Only the current certificate of dc1.", "fail when it is renewed", "--ca-file"]
+        {
             ensure!(output_text.contains(part), "{part}: {output_text}");
         }
         wait_for_mapped_user(&node, "alice").await?;
@@ -120,12 +121,12 @@ fn cluster_joined_by_fingerprint_survives_certificate_renewal() {
         let ca_path = lab.ca.display().to_string();
         on_controller(&lab, &["/usr/bin/python3", "-c", PUBLISH_CA_SCRIPT, &ca_path]).await?;
         let found = finding(&node, "certificate")?;
-        ensure!(found["verdict"] == "ok" && !found.to_string().contains("no other"), "{found}");
+        ensure!(found["verdict"] == "ok" && !found.to_string().contains("pinned"), "{found}");
         renew(&lab).await?;
         check_sync_and_login(&node, &lab).with_context(|| node.log())?;
         // A join finds the published CA automatically.
         let output_text = output_to_string(&join_by_fingerprint(&node, &lab, &["--replace"])?);
-        ensure!(!output_text.contains("Only the certificate"), "{output_text}");
+        ensure!(!output_text.contains("Only the current certificate"), "{output_text}");
         renew(&lab).await?;
         check_sync_and_login(&node, &lab).with_context(|| node.log())
     });

@@ -579,7 +579,7 @@ fn client_supplied_names_cannot_forge_log_lines() {
     smtp.command("MAIL FROM:<a@remote.example>").unwrap();
     smtp.command("RCPT TO:<\"x\x1b[2K\"@example.test>").unwrap();
     http(&node, "DELETE", "/api/v1/users/%0d%0aforged", "", &Value::Null);
-    node.wait_for_log(&["sign-on refused"]).unwrap();
+    node.wait_for_log(&["login failed"]).unwrap();
     let log = node.log();
     assert!(!log.lines().any(|line| line.starts_with("2026-01-01T")), "{log}");
     assert!(!log.lines().any(|line| line.starts_with("forged")) && !log.contains('\x1b'), "{log}");

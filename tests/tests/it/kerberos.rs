@@ -80,14 +80,21 @@ fn rejected_tickets_have_correct_reason_and_explanation() {
                 "another host",
             ),
             ("old keytab", &old, &ccache, "imap@mail.example.test", "no_key", "keytab is older"),
-            ("other keytab", &other, &ccache, "imap@mail.example.test", "no_key", "no key under"),
+            (
+                "other keytab",
+                &other,
+                &ccache,
+                "imap@mail.example.test",
+                "no_key",
+                "no key for the ticket's service",
+            ),
             (
                 "stranger",
                 &good,
                 &unmapped,
                 "imap@mail.example.test",
                 "not_mapped",
-                "no user of ours",
+                "does not match any user",
             ),
         ] {
             fixture.auth.put_keytab(actor(), keytab).await.map_err(anyhow::Error::msg)?;
@@ -96,7 +103,7 @@ fn rejected_tickets_have_correct_reason_and_explanation() {
             let reason = got.err().with_context(|| format!("{what} was accepted"))?;
             println!("{what}: {reason} | {}", fixture.explanation());
             assert_eq!(reason.label(), label, "{what}: {reason}");
-            assert_eq!(reason.client_message(), "sign-on failed");
+            assert_eq!(reason.client_message(), "authentication failed");
             assert!(
                 fixture.explanation().contains(expected_text),
                 "{what}: {}",
@@ -326,7 +333,7 @@ async fn guid(lab: &AdLab, name: &str) -> Result<Vec<u8>> {
 /// Each case is the user, whether Kerberos is used, the new password, and the expected error text.
 const PASSWORD_CHANGE_CASES: &[(&str, bool, &str, Option<&str>)] = &[
     ("alice", false, "sh-1", Some("too short")),
-    ("alice", false, "only small letters", Some("too simple")),
+    ("alice", false, "only small letters", Some("not complex enough")),
     ("alice", false, "Changed-Pass-2027", None),
     ("bob", true, "sh-1", Some("7 characters")),
     ("bob", true, "Changed-Pass-2027", None),

@@ -190,20 +190,25 @@ impl NtlmFixture {
         self.lab.admin(&[AdminOp::SetPassword { name, password }]).await?;
         let mut public = std::collections::BTreeSet::new();
         for (account, password, extra_args, cause) in [
-            ("alice", "Wrong-Pass-2026", &[][..], "password is wrong"),
-            ("alice", "", &["--binding=wrong"], "TLS connection ends somewhere else"),
-            ("alice", "", &["--binding=wrong", "--spnego"], "TLS connection ends somewhere else"),
-            ("alice", "", &["--lmv2"], "password is wrong"),
-            ("alice", "", &["--binding=none"], "does not bind NTLM to its TLS connection"),
-            ("alice", "", &["--replay"], "does not fit together"),
-            ("alice", "", &["--replay", "--spnego"], "does not fit together"),
+            ("alice", "Wrong-Pass-2026", &[][..], "password is incorrect"),
+            ("alice", "", &["--binding=wrong"], "TLS connection does not terminate at this node"),
+            (
+                "alice",
+                "",
+                &["--binding=wrong", "--spnego"],
+                "TLS connection does not terminate at this node",
+            ),
+            ("alice", "", &["--lmv2"], "password is incorrect"),
+            ("alice", "", &["--binding=none"], "does not use NTLM channel binding"),
+            ("alice", "", &["--replay"], "exchange is inconsistent"),
+            ("alice", "", &["--replay", "--spnego"], "exchange is inconsistent"),
             ("nobody", "Wrong-Pass-2026", &[], "No user has this name"),
             ("disabled", "", &[], "disabled"),
             ("expired", "", &[], "expired"),
             ("oldpass", "", &[], "password has expired"),
             ("mustchange", "", &[], "must be changed"),
-            ("locked", "", &[], "too many failed sign-ons"),
-            ("smartcard", "", &[], "smart card only"),
+            ("locked", "", &[], "too many failed sign-in attempts"),
+            ("smartcard", "", &[], "sign in with a smart card"),
         ] {
             let password = match password {
                 "" => self.lab.account(account).password.as_str(),
@@ -515,7 +520,10 @@ fn ntlm_works_on_all_nodes_concurrently_and_without_a_leader() {
         }
         let holders = |cluster: &TestCluster| -> Vec<usize> {
             let holds = |number: &usize| {
-                cluster.node(*number).log().contains("secure channel to a domain controller")
+                cluster
+                    .node(*number)
+                    .log()
+                    .contains("secure channel to domain controller established")
             };
             (1..=3).filter(holds).collect()
         };

@@ -129,7 +129,7 @@ fn administrator_creates_keys_from_the_node_or_on_the_kdc() {
         put_keytab(&node, "old.keytab")?;
         node.command(["auth", "doctor"])?;
         let status = node.json(["status"])?["problems"].to_string();
-        ensure!(status.contains(&format!("no keys of OD.EXAMPLE.TEST for imap/{old}")), "{status}");
+        ensure!(status.contains(&format!("no keys in OD.EXAMPLE.TEST for imap/{old}")), "{status}");
 
         // With the complete keytab, only keys for a new name are created, and the existing keys are
         // unchanged.

@@ -16,8 +16,8 @@ use posthouse_tests::{
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The failure reason for a valid ticket whose user is not mapped.
-const ACCEPTED_UNMAPPED: &str = "nobody in the directory is";
-const REPLAY: &str = "the authenticator was used before";
+const ACCEPTED_UNMAPPED: &str = "no account matches";
+const REPLAY: &str = "the Kerberos authenticator was replayed";
 
 /// Creates tokens as a client does, with the same ticket and a new authenticator each time.
 struct TicketClient {
@@ -121,13 +121,10 @@ fn authenticator_is_accepted_once_across_three_nodes() {
     let (reason, took) = present_token(cluster.node(3), &token).unwrap();
     assert!(reason.starts_with(ACCEPTED_UNMAPPED), "{reason}");
     assert!(took < Duration::from_secs(5), "{took:?}");
-    cluster.node(3).wait_for_log(&["known on this node only"]).unwrap();
+    cluster.node(3).wait_for_log(&["replay cache entry; it applies on this node only"]).unwrap();
     assert_eq!(present_token(cluster.node(3), &token).unwrap().0, REPLAY);
     cluster.heal().unwrap();
-    cluster
-        .node(3)
-        .wait_for_log(&["other nodes know of used Kerberos authenticators again"])
-        .unwrap();
+    cluster.node(3).wait_for_log(&["pending Kerberos replay cache entries replicated"]).unwrap();
     assert_eq!(present_token(cluster.node(1), &token).unwrap().0, REPLAY);
 }
 
@@ -137,9 +134,9 @@ fn ticket_is_accepted_only_within_its_validity_period() {
     for (offset, expected_reason) in [
         ("+0s", ACCEPTED_UNMAPPED),
         ("+3m", ACCEPTED_UNMAPPED),
-        ("+10m", "the clocks differ too much"),
-        ("-10m", "the ticket is not valid now"),
-        ("+11h", "the ticket is not valid now"),
+        ("+10m", "clock skew too great"),
+        ("-10m", "the ticket has expired or is not yet valid"),
+        ("+11h", "the ticket has expired or is not yet valid"),
     ] {
         let node = TestNode::with(NodeOptions {
             wrapper: vec!["faketime".into(), "-f".into(), offset.into()],

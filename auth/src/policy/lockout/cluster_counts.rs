@@ -190,7 +190,7 @@ fn remove(key: Vec<u8>) -> Change {
 }
 
 fn actor() -> Actor {
-    Actor::System("lock-out".to_owned())
+    Actor::System("lockout".to_owned())
 }
 
 async fn publish_loop(
@@ -238,7 +238,8 @@ async fn write(
             // Another node took the slot first.
             Err(ChangeError::Refused(_)) => {}
             Err(error) => {
-                tracing::debug!(target: "debug", %error, "failures were not told to other nodes");
+                tracing::debug!(target: "debug", %error,
+                    "cannot send failed login counts to other nodes");
                 return None;
             }
         }

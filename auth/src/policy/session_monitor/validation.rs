@@ -30,17 +30,17 @@ pub enum SessionEndReason {
     #[error("the password was changed")]
     PasswordChanged,
     /// The app password or registered certificate used for the login was revoked.
-    #[error("the application password was taken back")]
+    #[error("the app password was revoked")]
     CredentialRevoked,
     /// The user or an administrator ended all sessions.
     #[error("all sessions of the account were ended")]
     SignedOut,
     /// An access rule denies the service from this address.
-    #[error("the service is not allowed from this address any more")]
+    #[error("the service is no longer allowed from this address")]
     NotAllowedHere,
     /// The proxy user has lost the right to act as this user, or its own credentials have become
     /// invalid.
-    #[error("the service account may not act as somebody else any more")]
+    #[error("the service account is no longer authorised to act as this user")]
     ProxyRevoked,
 }
 
@@ -51,11 +51,11 @@ impl SessionEndReason {
         match self {
             Self::Removed | Self::Disabled(_) => "the account is no longer enabled",
             Self::Expired => "the account has expired",
-            Self::PasswordChanged => "the password was changed, sign on anew",
-            Self::CredentialRevoked => "the application password was taken back",
-            Self::SignedOut => "all sessions of the account were ended, sign on anew",
-            Self::NotAllowedHere => "the service is not allowed from this address any more",
-            Self::ProxyRevoked => "the right to act as somebody else is over",
+            Self::PasswordChanged => "the password was changed, sign in again",
+            Self::CredentialRevoked => "the app password was revoked",
+            Self::SignedOut => "all sessions of the account were ended, sign in again",
+            Self::NotAllowedHere => "the service is no longer allowed from this address",
+            Self::ProxyRevoked => "the right to act as another user was revoked",
         }
     }
 }

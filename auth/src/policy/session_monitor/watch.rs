@@ -177,10 +177,11 @@ impl SessionMonitor {
             .admission
             .ctx
             .directory
-            .change(Actor::System("sign-on".to_owned()), Change::Audit(text));
+            .change(Actor::System("authentication".to_owned()), Change::Audit(text));
         tokio::spawn(async move {
             if let Err(error) = change.await {
-                tracing::warn!(target: "warning", %error, "ended sessions are not in the audit log");
+                tracing::warn!(target: "warning", %error,
+                    "cannot record ended sessions in the audit log");
             }
         });
     }

@@ -9,7 +9,7 @@ const IMAP: SaslProfile =
 const MANAGESIEVE: SaslProfile =
     SaslProfile { equals_sign_is_empty: false, has_success_data: true, max_response: usize::MAX };
 const PASSWORD: &str = "correct horse";
-const INVALID: &str = "aborted: no base64, or too long";
+const INVALID: &str = "aborted: invalid base64 or response too long";
 
 async fn with_ada() -> (Authenticator, tempfile::TempDir) {
     let directory = MemoryDirectory::new();
@@ -53,7 +53,7 @@ async fn success_data_follows_profile() {
     let identity = identity.unwrap();
     let success = || Step::Done { identity: identity.clone(), last: Some(b"v=1".to_vec()) };
     assert_eq!(describe(Base64Driver::new(MANAGESIEVE).encode(success())), "ada Some(\"dj0x\")");
-    for (response, expected) in [("", "ada None"), ("*", "aborted: an empty answer is expected")] {
+    for (response, expected) in [("", "ada None"), ("*", "aborted: expected an empty response")] {
         let mut driver = Base64Driver::new(IMAP);
         assert_eq!(describe(driver.encode(success())), "+ dj0x");
         assert_eq!(describe(driver.step(response.as_bytes()).await), expected);

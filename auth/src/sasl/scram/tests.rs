@@ -77,7 +77,7 @@ impl TestClient {
         let challenge = match exchange.step(self.first().as_bytes()).await {
             Step::Challenge(challenge) => String::from_utf8(challenge).unwrap(),
             Step::Failed(reason) => return Err(reason),
-            Step::Done { .. } => panic!("signed on without a proof"),
+            Step::Done { .. } => panic!("authenticated without a proof"),
         };
         let (message, expected) = self.last(&challenge);
         match exchange.step(message.as_bytes()).await {
@@ -284,7 +284,7 @@ async fn keys_track_password_and_are_backfilled_at_login() {
     let change = posthouse_directory::Change::SetPassword { account: anna.id, verifier };
     auth.inner.directory.change(Actor::System("test".into()), change).await.unwrap();
     let before = TestClient::new("anna", PASSWORD).run(&auth, "SCRAM-SHA-256", &tls).await;
-    assert_eq!(before, Err(AuthError::NotKept("keys for SCRAM".to_owned())));
+    assert_eq!(before, Err(AuthError::NotKept("SCRAM keys".to_owned())));
     auth.set_password(Actor::System("test".into()), &anna, "a third").await.unwrap();
     let got = TestClient::new("anna", "a third").run(&auth, "SCRAM-SHA-256", &tls).await;
     assert_eq!(got, Ok("anna".to_owned()));

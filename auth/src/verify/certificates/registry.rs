@@ -149,7 +149,8 @@ fn read(directory: &dyn DirectoryAccess) -> FingerprintIndex {
         if stored.is_some_and(|(account, _)| account != found.0) {
             tracing::error!(
                 target: "error", account = %found.0.0,
-                "a certificate is registered for several accounts: nobody signs on with it until only one has it"
+                "a client certificate is registered for several accounts and is rejected until \
+                 only one has it"
             );
             *stored = None;
         }
@@ -196,15 +197,17 @@ impl ClientCertificates {
         let der = CertificateDer::from_pem_slice(certificate)
             .unwrap_or_else(|_| CertificateDer::from(certificate.to_vec()));
         let summary = verify::summarise(&der)
-            .map_err(|_| invalid("this is no certificate in PEM or DER".to_owned()))?;
+            .map_err(|_| invalid("this is not a certificate in PEM or DER format".to_owned()))?;
         let other_names = match (verify::map_to_account(&*self.ctx.directory, &der), registrar) {
             (Ok(named), _) if named.id == account => None,
             (Err(AuthError::NotMapped(_)), Registrar::Administrator) => None,
             (Err(AuthError::NotMapped(_)), Registrar::Owner) => Some(
-                "the certificate does not name you by your login name or address; ask an administrator to register it for you",
+                "the certificate does not contain your login name or email address; ask an \
+                 administrator to register it for you",
             ),
             _ => Some(
-                "the certificate names somebody else, or several users; use one that names this user alone",
+                "the certificate identifies another user or several users; use one that \
+                 identifies only this user",
             ),
         };
         if let Some(problem) = other_names {
@@ -213,10 +216,12 @@ impl ClientCertificates {
         let fingerprint = Fingerprint::from_der(&der);
         let directory = &self.ctx.directory;
         if read(&**directory).contains_key(&fingerprint.to_base64()) {
-            return Err(invalid("the certificate is registered already".to_owned()));
+            return Err(invalid("the certificate is already registered".to_owned()));
         }
         if self.for_account(account).len() >= MAX_PER_ACCOUNT {
-            return Err(invalid(format!("an account has {MAX_PER_ACCOUNT} certificates at most")));
+            return Err(invalid(format!(
+                "an account can have at most {MAX_PER_ACCOUNT} certificates"
+            )));
         }
         let Timestamp(registered) = self.ctx.now();
         let label = label.chars().filter(|c| !c.is_control()).take(MAX_LABEL_CHARS).collect();
@@ -226,7 +231,7 @@ impl ClientCertificates {
         let stored = RegisteredCertificate { kind, fingerprint, label, subject, registered, ends };
         let id = CredentialId(posthouse_directory::new_id());
         let change = credential::put_credential(account, id, Some(&stored))
-            .ok_or_else(|| invalid("it cannot be written".to_owned()))?;
+            .ok_or_else(|| invalid("cannot encode the certificate record".to_owned()))?;
         directory.change(actor, change).await?;
         self.invalidate_registry();
         Ok(id)

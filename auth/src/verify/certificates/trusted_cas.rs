@@ -48,10 +48,10 @@ impl ClientCertificates {
         let mut all = parse_pem(&self.ctx.directory.text(key::CLIENT_CAS));
         let new = parse_pem(pem);
         if new.is_empty() {
-            return Err(invalid("this is no certificate in PEM"));
+            return Err(invalid("this is not a certificate in PEM format"));
         }
         if new.iter().any(|der| !verify::summarise(der).is_ok_and(|summary| summary.is_ca)) {
-            return Err(invalid("this is the certificate of somebody, not of an authority"));
+            return Err(invalid("this is an end-entity certificate, not a CA certificate"));
         }
         for der in new {
             if !all.contains(&der) {

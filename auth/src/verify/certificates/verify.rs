@@ -31,7 +31,7 @@ impl CaVerifier {
     pub(super) fn new(pem: &str) -> Result<Self, String> {
         let mut roots = RootCertStore::empty();
         for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-            let certificate = certificate.map_err(|error| format!("not PEM: {error}"))?;
+            let certificate = certificate.map_err(|error| format!("invalid PEM: {error}"))?;
             roots.add(certificate).map_err(|error| error.to_string())?;
         }
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -45,13 +45,15 @@ impl CaVerifier {
     /// signing mail.
     pub(super) fn check(&self, chain: &ClientChain, now: Timestamp) -> Result<(), AuthError> {
         let (leaf, intermediates) =
-            chain.split().ok_or_else(|| certificate_error("there is none"))?;
+            chain.split().ok_or_else(|| certificate_error("the certificate chain is empty"))?;
         let now = UnixTime::since_unix_epoch(std::time::Duration::from_millis(now.0));
         let checked = self.verifier.verify_client_cert(leaf, intermediates, now);
         checked.map_err(|error| certificate_error(&error.to_string()))?;
         match parse(leaf)?.extended_key_usage() {
             Ok(Some(usage)) if usage.value.client_auth => Ok(()),
-            _ => Err(certificate_error("it does not say that it is for clients")),
+            _ => Err(certificate_error(
+                "its extended key usage does not include client authentication",
+            )),
         }
     }
 }
@@ -72,11 +74,15 @@ pub(super) fn map_to_account(
             continue;
         };
         if found.as_ref().is_some_and(|other| other.id != account.id) {
-            return Err(certificate_error("its names are of several users"));
+            return Err(certificate_error("its names match several users"));
         }
         found = Some(account);
     }
-    let names = if tried.is_empty() { "it names nobody".to_owned() } else { tried.join(", ") };
+    let names = if tried.is_empty() {
+        "a certificate without a UPN or email address".to_owned()
+    } else {
+        tried.join(", ")
+    };
     found.ok_or_else(|| AuthError::NotMapped(crate::error::escaped(&names)))
 }
 
@@ -88,7 +94,7 @@ pub(super) fn check_validity_period(
     let certificate = parse(leaf)?;
     let (seconds, validity) = ((now.0 / 1_000) as i64, certificate.validity());
     if seconds < validity.not_before.timestamp() || seconds > validity.not_after.timestamp() {
-        return Err(certificate_error("it has expired, or is not valid yet"));
+        return Err(certificate_error("it has expired or is not yet valid"));
     }
     Ok(())
 }
@@ -112,7 +118,7 @@ pub(super) fn summarise(leaf: &CertificateDer<'_>) -> Result<CertificateSummary,
 fn parse<'a>(leaf: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, AuthError> {
     match X509Certificate::from_der(leaf.as_ref()) {
         Ok(([], certificate)) => Ok(certificate),
-        _ => Err(certificate_error("it cannot be read")),
+        _ => Err(certificate_error("it cannot be parsed")),
     }
 }
 

@@ -25,7 +25,8 @@ pub(crate) struct Acceptor {
 impl Acceptor {
     /// Creates an acceptor for a keytab. The replay cache is stored in `folder`.
     pub(crate) fn new(keytab: Keytab, folder: &Path) -> Result<Self, String> {
-        let file = KeytabFile::new(&keytab, folder).map_err(|e| format!("the keytab: {e}"))?;
+        let file = KeytabFile::new(&keytab, folder)
+            .map_err(|e| format!("cannot write the keytab: {e}"))?;
         let c = |text: String| CString::new(text).map_err(|e| e.to_string());
         let path = c(format!("FILE:{}", file.path().display()))?;
         let replays = c(format!("file2:{}", folder.join("replay.cache").display()))?;
@@ -70,7 +71,10 @@ impl AcceptorContext {
         }
         // SPNEGO is configured to negotiate only Kerberos. This check is defence in depth.
         let Some(name) = self.context.kerberos_initiator()? else {
-            return Err(GssError { major: 1 << 16, text: "not Kerberos".to_owned() });
+            return Err(GssError {
+                major: 1 << 16,
+                text: "the mechanism is not Kerberos".to_owned(),
+            });
         };
         let principal = String::from_utf8(name.display()?).map_err(|_| GssError {
             major: 2 << 16,

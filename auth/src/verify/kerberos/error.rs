@@ -40,7 +40,7 @@ type ErrorMapping = (&'static str, fn(String) -> AuthError);
 const TICKET_ERRORS: &[ErrorMapping] = &[
     ("Clock skew too great", |_| {
         AuthError::ClockSkew(
-            "the client's clock and ours differ by more than five minutes".to_owned(),
+            "the clocks of the client and this node differ by more than five minutes".to_owned(),
         )
     }),
     ("Ticket not yet valid", AuthError::TicketTime),
@@ -79,9 +79,7 @@ const PASSWORD_ERRORS: &[ErrorMapping] = &[
     ("entry in database has expired", |_| AuthError::Expired),
     ("revoked", |_| AuthError::Disabled("disabled, expired or locked in the directory".to_owned())),
     ("Clock skew too great", |_| {
-        AuthError::DirectoryDown(
-            "the clocks of the KDC and of this node differ too much".to_owned(),
-        )
+        AuthError::DirectoryDown("the clocks of the KDC and this node differ too much".to_owned())
     }),
 ];
 

@@ -100,7 +100,9 @@ impl Krb5Context {
         // SAFETY: the output is a live local; it is set if the call succeeds.
         match unsafe { krb5_init_context(&mut context) } {
             0 => Ok(Self(context)),
-            code => Err(VerifyError::misconfigured(format!("the Kerberos library: error {code}"))),
+            code => Err(VerifyError::misconfigured(format!(
+                "the Kerberos library returned error {code}"
+            ))),
         }
     }
 
@@ -212,7 +214,7 @@ impl ChangePwTicket {
         match result {
             SUCCESS => Ok(()),
             SOFT_ERROR | ACCESS_DENIED => {
-                let words = words.unwrap_or_else(|| "the directory refuses it".to_owned());
+                let words = words.unwrap_or_else(|| "the directory gave no reason".to_owned());
                 Err(VerifyError::Rejected(AuthError::NewPassword(words)))
             }
             other => {
@@ -255,7 +257,7 @@ impl SecretCString {
 
 fn c_string(text: &str) -> Result<SecretCString, VerifyError> {
     if text.contains('\0') {
-        let text = "a name or a password holds NUL".to_owned();
+        let text = "the user name or password contains NUL".to_owned();
         return Err(VerifyError::NotSent(AuthError::Malformed(text)));
     }
     let mut bytes = Zeroizing::new(Vec::with_capacity(text.len() + 1));

@@ -37,13 +37,13 @@ pub(crate) fn verify_password(
         request_ap_req(principal, password, &service).map_err(|error| error.to_verify_error())?;
     match AcceptorContext::new(acceptor, None).step(&token) {
         Ok(AcceptStep::Complete { client, .. }) => Ok(client),
-        Ok(AcceptStep::Continue(_)) => {
-            Err(VerifyError::Rejected(AuthError::Kerberos("the proof did not end".to_owned())))
-        }
+        Ok(AcceptStep::Continue(_)) => Err(VerifyError::Rejected(AuthError::Kerberos(
+            "the Kerberos exchange did not complete".to_owned(),
+        ))),
         // The KDC issued a ticket that the keytab cannot verify, so the KDC may be spoofed. The
         // user did not cause this failure, so it is not reported as a wrong password.
         Err(error) => Err(VerifyError::Rejected(AuthError::DirectoryDown(format!(
-            "the KDC's ticket does not fit our keytab: {}",
+            "the KDC's ticket cannot be verified with the keytab: {}",
             error.text
         )))),
     }
@@ -58,7 +58,8 @@ fn request_ap_req(principal: &str, password: &str, service: &str) -> Result<Vec<
     let cred = Cred::acquire_with_password(Some(&client), password, None, usage, Some(&kerberos))?;
     let mut context = ClientCtx::new(Some(cred), service, CtxFlags::empty(), Some(GSS_MECH_KRB5));
     let token = context.step(None, None)?;
-    token
-        .map(|token| token.to_vec())
-        .ok_or_else(|| GssError { major: 13 << 16, text: "there is no token".to_owned() })
+    token.map(|token| token.to_vec()).ok_or_else(|| GssError {
+        major: 13 << 16,
+        text: "the Kerberos library returned no token".to_owned(),
+    })
 }

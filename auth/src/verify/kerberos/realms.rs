@@ -105,7 +105,8 @@ impl RealmConfig {
         match put {
             Ok(()) => state.written = text,
             Err(error) => {
-                tracing::warn!(target: "warning", %error, "the Kerberos library is not told of the controllers; it asks DNS");
+                tracing::warn!(target: "warning", %error,
+                    "cannot write the KDC list; Kerberos falls back to DNS discovery");
             }
         }
     }

@@ -83,14 +83,19 @@ impl Keytab {
     /// Works like [`Keytab::parse`], and also keeps RC4 keys if `rc4` is set.
     pub(crate) fn parse_with(bytes: &[u8], rc4: bool) -> Result<Self, String> {
         if bytes.len() > MAX_FILE_LEN {
-            return Err(format!("it is larger than {MAX_FILE_LEN} bytes"));
+            return Err(format!("the keytab is larger than {MAX_FILE_LEN} bytes"));
         }
         let Some((version, mut rest)) = bytes.split_at_checked(2) else {
-            return Err("it is empty".to_owned());
+            return Err("the keytab is empty".to_owned());
         };
         match version {
             v if v == VERSION_2 => {}
-            [5, 1] => return Err("it is in format version 1; make it anew".to_owned()),
+            [5, 1] => {
+                return Err(
+                    "the keytab is in format version 1, which is not supported; create it again"
+                        .to_owned(),
+                );
+            }
             _ => return Err("this is not a keytab file".to_owned()),
         }
         let mut file = Zeroizing::new(VERSION_2.to_vec());
@@ -99,15 +104,15 @@ impl Keytab {
             let size = i32::from_be_bytes(*size);
             let (record, after) = after
                 .split_at_checked(size.unsigned_abs() as usize)
-                .ok_or("it is cut off in the middle")?;
+                .ok_or("the keytab is truncated")?;
             rest = after;
             if size <= 0 {
                 continue; // This is a hole left by a deleted entry.
             }
             if entries.len() >= MAX_ENTRIES {
-                return Err(format!("it has more than {MAX_ENTRIES} entries"));
+                return Err(format!("the keytab has more than {MAX_ENTRIES} entries"));
             }
-            let entry = parse_entry(record).ok_or("an entry is damaged")?;
+            let entry = parse_entry(record).ok_or("a keytab entry is corrupt")?;
             if !entry.is_weak() || (rc4 && entry.etype == RC4) {
                 file.extend_from_slice(&size.to_be_bytes());
                 file.extend_from_slice(record);
@@ -115,14 +120,14 @@ impl Keytab {
             entries.push(entry);
         }
         if !rest.is_empty() {
-            return Err("it is cut off in the middle".to_owned());
+            return Err("the keytab is truncated".to_owned());
         }
         if entries.is_empty() {
-            return Err("it has no entries".to_owned());
+            return Err("the keytab has no entries".to_owned());
         }
         if file.len() == VERSION_2.len() {
-            let advice = "make it with AES keys (ktpass -crypto AES256-SHA1)";
-            return Err(format!("it has RC4 or DES keys only; {advice}"));
+            let advice = "create it with AES keys (ktpass -crypto AES256-SHA1)";
+            return Err(format!("the keytab has RC4 or DES keys only; {advice}"));
         }
         Ok(Self { entries, file })
     }
@@ -234,11 +239,11 @@ pub(crate) mod tests {
             (b"\x05\x02", "no entries"),
             (b"\x05\x01\0\0", "version 1"),
             (b"-----BEGIN CERTIFICATE-----", "not a keytab"),
-            (&good[..good.len() - 1], "cut off"),
-            (&[good.as_slice(), b"\0"].concat(), "cut off"),
+            (&good[..good.len() - 1], "truncated"),
+            (&[good.as_slice(), b"\0"].concat(), "truncated"),
             (&file(&[("imap/m@R", 1, 23)]), "RC4"),
-            (&[good.as_slice(), &[0, 0, 0, 4, 0, 1, 0, 9]].concat(), "damaged"),
-            (&[good.as_slice(), &i32::MIN.to_be_bytes()].concat(), "cut off"),
+            (&[good.as_slice(), &[0, 0, 0, 4, 0, 1, 0, 9]].concat(), "corrupt"),
+            (&[good.as_slice(), &i32::MIN.to_be_bytes()].concat(), "truncated"),
             (&vec![5; MAX_FILE_LEN + 1], "larger"),
         ] {
             let error = Keytab::parse(bytes).err().unwrap_or_default();

@@ -57,17 +57,17 @@ impl KeytabStore {
                 Some(plain) if plain.len() <= EMPTY_KEYTAB_LEN => return None,
                 Some(plain) => Keytab::parse_with(&plain, rc4)
                     .and_then(|keytab| Acceptor::new(keytab, &self.folder)),
-                None => Err("it was encrypted with another key".to_owned()),
+                None => Err("it was encrypted with a different vault key".to_owned()),
             };
             match loaded {
                 Ok(acceptor) => {
                     let (entries, in_memory) =
                         (acceptor.keytab.entries.len(), acceptor.file.is_in_memory());
-                    tracing::info!(target: "security", entries, in_memory, "keytab in use");
+                    tracing::info!(target: "security", entries, in_memory, "keytab loaded");
                     Some(Arc::new(acceptor))
                 }
                 Err(error) => {
-                    tracing::error!(target: "error", %error, "the keytab cannot be used");
+                    tracing::error!(target: "error", %error, "cannot load the keytab");
                     None
                 }
             }

@@ -37,7 +37,7 @@ impl ChannelConfig for MachineChannelConfig<'_> {
         Box::pin(async {
             let sources = self.ctx.directory.sources();
             let spec = sources.iter().find(|spec| spec.id == self.member.source);
-            let spec = spec.ok_or("the source of the machine account was removed")?;
+            let spec = spec.ok_or("the directory connection of the machine account was removed")?;
             let listed = self.binder.controllers(spec).await?;
             let mut found: Vec<DomainController> = Vec::new();
             for controller in

@@ -171,7 +171,8 @@ impl NtlmDomain {
         payload: &str,
     ) -> Result<Vec<u8>, String> {
         let request = serde_json::from_str(payload);
-        let request = request.map_err(|_| "this program does not know the question".to_owned())?;
+        let request =
+            request.map_err(|_| "this version does not support the request".to_owned())?;
         let now = Instant::now();
         let (connect, answer) = (now + FORWARDED_CONNECT_TIMEOUT, now + ldap::TIMEOUT);
         let done = match request {
@@ -209,7 +210,9 @@ impl NtlmDomain {
 
     fn require_membership(&self) -> Result<Arc<DomainMembership>, LogonError> {
         let current = self.member.read().clone();
-        let missing = || LogonError::NotSent("this cluster is no member of a domain".to_owned());
+        let missing = || {
+            LogonError::NotSent("this cluster has not joined an Active Directory domain".to_owned())
+        };
         current.ok_or_else(missing)
     }
 }
@@ -228,10 +231,10 @@ fn check_validation(validation: ValidationInfo) -> Result<VerifiedLogon, AuthErr
     let ValidationInfo { account, domain, user_flags, account_control, session_key, sid } =
         validation;
     if user_flags & GUEST != 0 {
-        return refused("it answers a guest");
+        return refused("it authenticated the user as a guest");
     }
     if user_flags & USED_LM != 0 {
-        return refused("it answers that the LM password was used");
+        return refused("it verified the LM password");
     }
     // Domain controllers enforce the smart card requirement only for interactive logons, not for
     // this network logon, so it is enforced here.
@@ -239,7 +242,7 @@ fn check_validation(validation: ValidationInfo) -> Result<VerifiedLogon, AuthErr
         return Err(status::reason(STATUS_SMARTCARD_LOGON_REQUIRED));
     }
     if account.is_empty() || domain.is_empty() {
-        return refused("it answers nobody");
+        return refused("it returned no account name");
     }
     let sid = match sid.as_deref().map(Sid::from_bytes) {
         Some(None) => return refused("it returned an invalid SID"),

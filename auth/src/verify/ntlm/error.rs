@@ -6,25 +6,25 @@ use serde::Serialize;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 pub enum NtlmError {
     /// The client used LM or NTLMv1.
-    #[error("LM and NTLMv1 are not taken")]
+    #[error("LM and NTLMv1 are not accepted")]
     OldVersion,
     /// The client attempted an anonymous logon.
-    #[error("anonymous NTLM is not taken")]
+    #[error("anonymous NTLM is not accepted")]
     Anonymous,
     /// Channel binding is required, and the client sent none.
-    #[error("the client is not bound to its TLS connection")]
+    #[error("the client did not use TLS channel binding")]
     NoChannelBinding,
     /// An announced MIC is missing or wrong, or the client responded to a different challenge.
-    #[error("the exchange was altered on its way: {0}")]
+    #[error("the exchange was altered in transit: {0}")]
     Altered(String),
     /// The response is too old, or the client's clock is wrong.
-    #[error("the response was made too long ago or in the future: {0}")]
+    #[error("the response is too old or dated in the future: {0}")]
     Stale(String),
     /// The domain controller denies NTLM for this user or computer.
-    #[error("the domain controller refuses NTLM: {0}")]
+    #[error("the domain controller rejected NTLM authentication: {0}")]
     ByController(String),
     /// The account requires a smart card.
-    #[error("the account may sign on with a smart card only")]
+    #[error("the account requires a smart card to sign in")]
     SmartcardOnly,
 }
 

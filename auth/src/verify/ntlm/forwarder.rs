@@ -28,13 +28,16 @@ pub(super) async fn forward_request<T: DeserializeOwned>(
     match forwarder.forward(request, time_limit)?.await {
         Ok(response) => match serde_json::from_slice(&response) {
             Ok(Err(LogonError::NotSent(text))) => {
-                tracing::debug!(target: "debug", text, "the holder of the secure channel reaches no controller");
+                tracing::debug!(target: "debug", text,
+                    "the node that holds the secure channel cannot reach a domain controller");
                 None
             }
             Ok(response) => Some(response),
-            Err(error) => lost(format!("another node answers what is not known here: {error}")),
+            Err(error) => lost(format!("cannot parse the response from another node: {error}")),
         },
-        Err(LinkError::Lost(node, text)) => lost(format!("{node} asks the controllers: {text}")),
+        Err(LinkError::Lost(node, text)) => {
+            lost(format!("the request forwarded to {node} failed: {text}"))
+        }
         // The request was not delivered, or the other node's release does not support it.
         Err(LinkError::Unreachable(..) | LinkError::Refused(..)) => None,
     }

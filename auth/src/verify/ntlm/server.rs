@@ -56,7 +56,7 @@ impl PendingChallenge {
         now: Timestamp,
     ) -> Result<Self, AuthError> {
         let requested = message::parse_negotiate(negotiate)
-            .ok_or_else(|| malformed("this is not an NTLM NEGOTIATE"))?;
+            .ok_or_else(|| malformed("the message is not an NTLM NEGOTIATE message"))?;
         if !requested.has(NegotiateFlags::UNICODE) && !requested.has(NegotiateFlags::OEM) {
             return Err(malformed("no character set is offered"));
         }
@@ -81,7 +81,9 @@ impl PendingChallenge {
     ) -> Result<UnverifiedResponse, AuthenticateError> {
         let unicode = self.flags.has(NegotiateFlags::UNICODE);
         let parsed = Authenticate::parse(authenticate, unicode).ok_or_else(|| {
-            AuthenticateError::without_user(malformed("this is not an NTLM AUTHENTICATE"))
+            AuthenticateError::without_user(malformed(
+                "the message is not an NTLM AUTHENTICATE message",
+            ))
         })?;
         let user = parsed.user.clone();
         let checked = self.check(authenticate, parsed, policy, now);
@@ -106,9 +108,11 @@ impl PendingChallenge {
         let response = NtlmV2Response::parse(parsed.nt_response)
             .ok_or_else(|| malformed("there is no NTLMv2 response"))?;
         let pairs = AvPairs::parse(response.pairs)
-            .ok_or_else(|| malformed("the target information is damaged"))?;
+            .ok_or_else(|| malformed("the target information is invalid"))?;
         if !pairs.contains_all(&self.info) {
-            return refused(NtlmError::Altered("it answers another challenge".to_owned()));
+            return refused(NtlmError::Altered(
+                "the response is for a different challenge".to_owned(),
+            ));
         }
         self.check_times(&response, policy, now)?;
         check_binding(&pairs, policy)?;
@@ -144,7 +148,7 @@ impl PendingChallenge {
         let extra = flags.0 & NEGOTIATED & !self.flags.0;
         let wants = |flag| flags.has(flag) == self.flags.has(flag);
         if extra != 0 || !wants(NegotiateFlags::UNICODE) {
-            return Err(malformed("the client chose what was not offered"));
+            return Err(malformed("the client selected options that were not offered"));
         }
         Ok(flags)
     }
@@ -162,7 +166,7 @@ impl PendingChallenge {
         }
         let skew = (response.time / 10_000).abs_diff(filetime(now) / 10_000);
         if u128::from(skew) > policy.max_skew.as_millis() {
-            return stale(format!("its time is {} s off", skew / 1000));
+            return stale(format!("its timestamp is off by {} s", skew / 1000));
         }
         Ok(())
     }
@@ -214,7 +218,7 @@ impl UnverifiedResponse {
         if let Some(mic) = self.mic {
             let PendingChallenge { negotiate, message, .. } = &self.issued;
             if !crypto::verify_mic(&key, [negotiate, message, &self.authenticate], &mic) {
-                let text = "the MIC is wrong".to_owned();
+                let text = "the MIC is invalid".to_owned();
                 return Err(AuthError::Ntlm(NtlmError::Altered(text)));
             }
         }

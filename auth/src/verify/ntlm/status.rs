@@ -17,22 +17,22 @@ pub(crate) fn reason(status: u32) -> AuthError {
         0xc000_0234 => locked(),
         0xc000_0250 => AuthError::Ntlm(NtlmError::SmartcardOnly),
         0xc000_006e => by_controller("the account is restricted"),
-        0xc000_006f => by_controller("not at this time of day"),
-        0xc000_0070 => by_controller("not from this workstation"),
-        0xc000_015b => by_controller("this kind of sign-on is not granted to the user"),
-        0xc000_0413 => {
-            by_controller("the user may not sign on to this computer (selective authentication)")
-        }
-        0xc000_0418 => by_controller("NTLM is blocked in the domain"),
-        0xc000_0198..=0xc000_019a => by_controller("it is not a user's account"),
+        0xc000_006f => by_controller("the sign-in is outside the permitted logon hours"),
+        0xc000_0070 => by_controller("the workstation is not permitted"),
+        0xc000_015b => by_controller("the user has not been granted this logon type"),
+        0xc000_0413 => by_controller(
+            "the user is not allowed to authenticate to this computer (selective authentication)",
+        ),
+        0xc000_0418 => by_controller("NTLM is blocked in the Active Directory domain"),
+        0xc000_0198..=0xc000_019a => by_controller("the account is not a user account"),
         0xc000_005e | 0xc000_0233 | 0xc000_00b5 => {
-            down("the domain controller reaches none of the user's domain")
+            down("the domain controller cannot reach a domain controller of the user's domain")
         }
         0xc000_018a..=0xc000_018d => down("the trust between the domains is broken"),
         0xc000_00df => down("the domain controller does not know the user's domain"),
-        other => {
-            AuthError::DirectoryDown(format!("the domain controller says NTSTATUS 0x{other:08x}"))
-        }
+        other => AuthError::DirectoryDown(format!(
+            "the domain controller returned NTSTATUS 0x{other:08x}"
+        )),
     }
 }
 

@@ -64,7 +64,7 @@ impl Argon2Hasher {
             match self.pool.run(move || hasher.hash_password(text.as_bytes())).await {
                 Ok(Ok(hash)) => return PasswordVerifier(hash.to_string()),
                 Ok(Err(error)) => {
-                    tracing::error!(target: "error", %error, "a password could not be hashed");
+                    tracing::error!(target: "error", %error, "cannot hash a password");
                     return PasswordVerifier(INVALID_VERIFIER.to_owned());
                 }
                 Err(OverloadedError) => tokio::time::sleep(RETRY_DELAY).await,

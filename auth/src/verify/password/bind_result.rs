@@ -50,10 +50,14 @@ pub(super) fn check_bind_result(result: &LdapResult) -> Result<(), AuthError> {
         code::UNWILLING_TO_PERFORM => from_message(text).unwrap_or_else(|| {
             AuthError::Disabled(format!("in the directory ({})", escaped(text)))
         }),
-        code::STRONGER_AUTH_REQUIRED => not_checked("it takes no simple binds"),
-        code::CONFIDENTIALITY_REQUIRED => not_checked("it wants a better protected connection"),
-        code::INSUFFICIENT_RIGHTS => not_checked("its access rules forbid to compare it"),
-        other => not_checked(&format!("result {other}")),
+        code::STRONGER_AUTH_REQUIRED => not_checked("the directory does not accept simple binds"),
+        code::CONFIDENTIALITY_REQUIRED => {
+            not_checked("the directory requires a more secure connection")
+        }
+        code::INSUFFICIENT_RIGHTS => {
+            not_checked("the directory's access rules do not allow the password comparison")
+        }
+        other => not_checked(&format!("LDAP result code {other}")),
     })
 }
 

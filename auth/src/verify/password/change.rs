@@ -80,7 +80,8 @@ pub(crate) async fn change(
     let deadline = Instant::now() + TIMEOUT;
     let source = account_source(&directories.ctx, account)
         .filter(|_| change_method(directories, account).is_some());
-    let not_allowed = || AuthError::NewPassword("it is changed in the directory".to_owned());
+    let not_allowed =
+        || AuthError::NewPassword("the password must be changed in the directory".to_owned());
     let (source, way) = source.zip(change_method(directories, account)).ok_or_else(not_allowed)?;
     let changed = async {
         match way {
@@ -94,7 +95,7 @@ pub(crate) async fn change(
         }
     };
     let timed_out = |_| {
-        let text = "the directory did not answer in time; the password may have been changed";
+        let text = "the directory did not respond in time; the password may have been changed";
         Err(VerifyError::Unreachable(text.to_owned()))
     };
     timeout_at(deadline, changed)
@@ -127,7 +128,7 @@ async fn change_by_password_modify(
     let UserBind { entry, permit: _permit, mut ldap, expired } =
         bind_as_user(directories, source, account, old, deadline).await?;
     if expired {
-        let text = "the directory lets nobody change a password that has expired";
+        let text = "the directory does not allow an expired password to be changed";
         return Err(VerifyError::Rejected(AuthError::NewPassword(text.to_owned())));
     }
     // The operation changes the password of the bound user, so the entry must be confirmed to be
@@ -216,9 +217,13 @@ fn check_change_result(answer: &LdapResult, rules: Option<String>) -> Result<(),
             let cause = cause(&answer.text);
             refused(rules.map_or_else(|| cause.clone(), |rules| format!("{cause}; {rules}")))
         }
-        code::INSUFFICIENT_RIGHTS => refused("the directory does not let you change it".to_owned()),
+        code::INSUFFICIENT_RIGHTS => {
+            refused("the directory does not allow you to change your password".to_owned())
+        }
         code => {
-            let text = format!("the controller did not change the password (result {code})");
+            let text = format!(
+                "the domain controller did not change the password (LDAP result code {code})"
+            );
             Err(VerifyError::Rejected(AuthError::DirectoryDown(text)))
         }
     }
@@ -227,9 +232,9 @@ fn check_change_result(answer: &LdapResult, rules: Option<String>) -> Result<(),
 /// Maps fragments of directory messages to messages for the user. The first match wins.
 const REJECTION_MESSAGES: &[(&str, &str)] = &[
     ("too short", "it is too short"),
-    ("too young", "the present one was changed too recently"),
+    ("too young", "the current password was changed too recently"),
     ("history", "it was used before"),
-    ("complex", "it is too simple"),
+    ("complex", "it is not complex enough"),
 ];
 
 fn cause(text: &str) -> String {
@@ -238,9 +243,9 @@ fn cause(text: &str) -> String {
     match known {
         Some((_, words)) => (*words).to_owned(),
         None if text.is_empty() || text.contains(PASSWORD_RESTRICTION) => {
-            "it does not fit the rules of the directory".to_owned()
+            "it does not meet the directory's password policy".to_owned()
         }
-        None => format!("the directory says: {}", escaped(text)),
+        None => format!("the directory reported: {}", escaped(text)),
     }
 }
 
@@ -268,16 +273,18 @@ fn describe_policy(length: i64, history: i64, age: i64, properties: i64) -> Opti
         requirements.push(format!("at least {length} characters"));
     }
     if properties & COMPLEX != 0 {
-        requirements.push("three of small letters, capitals, digits and others".to_owned());
+        requirements
+            .push("three character types (lower case, upper case, digits, symbols)".to_owned());
     }
     if history > 0 {
-        requirements.push(format!("none of the last {history}"));
+        requirements.push(format!("no reuse of the last {history} passwords"));
     }
     let hours = age.saturating_neg() / HOUR;
     if hours > 0 {
-        requirements.push(format!("{hours} hours between two changes"));
+        requirements.push(format!("{hours} hours between changes"));
     }
-    (!requirements.is_empty()).then(|| format!("the directory wants {}", requirements.join(", ")))
+    (!requirements.is_empty())
+        .then(|| format!("the directory requires {}", requirements.join(", ")))
 }
 
 /// Converts a connection error. The controller may have received the old and new passwords, so no
@@ -288,7 +295,7 @@ fn connection_error(error: ldap3::LdapError) -> VerifyError {
 
 fn no_principal_error() -> VerifyError {
     VerifyError::NotSent(AuthError::NewPassword(
-        "the directory has no name to sign on with".to_owned(),
+        "the account has no login name in the directory".to_owned(),
     ))
 }
 
@@ -329,19 +336,19 @@ mod tests {
                 19,
                 samba("the password does not meet the complexity criteria!"),
                 Some("new_password"),
-                "too simple",
+                "not complex enough",
             ),
             (
                 19,
                 "0000052D: SvcErr: DSID-031A12D2, problem 5003, data 0".to_owned(),
                 Some("new_password"),
-                "the rules",
+                "password policy",
             ),
             (
                 53,
                 "0000052D: SvcErr: DSID-031A12D2, problem 5003, data 0".to_owned(),
                 Some("new_password"),
-                "the rules",
+                "password policy",
             ),
             (19, "00000056: AtrErr: DSID-03191083".to_owned(), Some("wrong_password"), ""),
             (
@@ -351,8 +358,8 @@ mod tests {
                 "quality checking",
             ),
             (19, "two\r\nlines".to_owned(), Some("new_password"), "two\\r\\nlines"),
-            (50, String::new(), Some("new_password"), "does not let you"),
-            (1, String::new(), Some("directory_down"), "result 1"),
+            (50, String::new(), Some("new_password"), "does not allow you"),
+            (1, String::new(), Some("directory_down"), "result code 1"),
         ] {
             let got = check_change_result(&result(rc, &text), None)
                 .map_err(VerifyError::into_auth_error)
@@ -368,7 +375,7 @@ mod tests {
         assert_eq!(describe_policy(0, 0, 0, 0), None);
         let day = -864_000_000_000;
         let words = describe_policy(7, 24, day, 1).unwrap();
-        for fragment in ["at least 7", "last 24", "24 hours", "capitals"] {
+        for fragment in ["at least 7", "last 24", "24 hours", "upper case"] {
             assert!(words.contains(fragment), "{words}");
         }
         assert!(describe_policy(7, 0, i64::MIN, 0).is_some());

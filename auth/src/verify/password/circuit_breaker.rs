@@ -36,7 +36,8 @@ impl CircuitBreakers {
                 return;
             }
         }
-        tracing::warn!(target: "warning", controller, "controller does not answer; it is left alone");
+        tracing::warn!(target: "warning", controller,
+            "domain controller not responding; temporarily skipped");
         let (breakers, controller) = (Arc::downgrade(&self.0), controller.to_owned());
         tokio::spawn(async move {
             for probes in 0..MAX_PROBES {
@@ -47,7 +48,7 @@ impl CircuitBreakers {
             }
             if let Some(open) = breakers.upgrade() {
                 open.lock().remove(&controller);
-                tracing::info!(target: "operation", controller, "controller is asked again");
+                tracing::info!(target: "operation", controller, "domain controller back in use");
             }
         });
     }

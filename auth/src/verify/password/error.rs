@@ -7,31 +7,31 @@ use serde::Serialize;
 pub enum DirectoryAuthError {
     /// The account is in Active Directory's Protected Users group or is restricted by an
     /// authentication policy.
-    #[error("the directory takes no password of this account, only tickets")]
+    #[error("the directory accepts only Kerberos tickets for this account, not passwords")]
     TicketsOnly,
     /// The login is outside the account's logon hours.
-    #[error("the directory forbids this time of day")]
+    #[error("the directory does not allow sign-in at this time of day")]
     Hours,
     /// The account is restricted to certain workstations.
-    #[error("the directory lets the user sign on at other computers only")]
+    #[error("the directory allows the user to sign in only on other computers")]
     Computer,
     /// The user lacks a logon right on the domain controller.
-    #[error("the user has no right to sign on at the domain controller")]
+    #[error("the user does not have the right to sign in to the domain controller")]
     Right,
     /// The user is in more groups than fit into a Windows access token.
     #[error("the user is in too many groups")]
     TooManyGroups,
     /// The entry has no password.
-    #[error("the directory has no password of this account")]
+    #[error("the account has no password in the directory")]
     NoPassword,
     /// The entry was deleted or is not visible.
-    #[error("the account is gone from the directory")]
+    #[error("the account no longer exists in the directory")]
     Gone,
     /// The bind name belongs to a different entry.
-    #[error("in the directory somebody else has the account's name")]
+    #[error("the account's name belongs to a different user in the directory")]
     NameOfAnother,
     /// The directory responded without checking the password. The field describes the response.
-    #[error("the directory did not look at the password: {0}")]
+    #[error("the directory did not verify the password: {0}")]
     NotLookedAt(String),
 }
 

@@ -115,14 +115,16 @@ impl LdapBinder {
                     return result;
                 }
                 Ok(BindAttempt::NotProcessed(error)) => {
-                    tracing::warn!(target: "warning", controller, error, "controller is busy");
+                    tracing::warn!(target: "warning", controller, error, "domain controller busy");
                     self.open_breaker(&controller, source.tls, &tls);
                 }
                 // The controller may have received the password and counted a failure, so no other
                 // controller is tried.
                 Err(_) => {
                     self.open_breaker(&controller, source.tls, &tls);
-                    return Err(VerifyError::NoResponse(format!("{controller} is too slow")));
+                    return Err(VerifyError::NoResponse(format!(
+                        "{controller} did not respond in time"
+                    )));
                 }
             }
         }
@@ -153,12 +155,12 @@ impl LdapBinder {
         let tls = client_config(&source.ca)?;
         let controllers = timeout_at(deadline, self.controllers(source))
             .await
-            .unwrap_or_else(|_| Err("the controllers could not be found in time".to_owned()))
+            .unwrap_or_else(|_| Err("domain controller discovery timed out".to_owned()))
             .map_err(VerifyError::Unreachable)?;
         let candidates: VecDeque<String> =
             controllers.into_iter().filter(|one| !self.breakers.is_open(one)).collect();
         if candidates.is_empty() {
-            let text = "no controller answers at the moment; they are looked at every few seconds";
+            let text = "no domain controller is responding; they are retried every few seconds";
             return Err(VerifyError::Unreachable(text.to_owned()));
         }
         Ok((permit, tls, candidates))
@@ -172,7 +174,7 @@ impl LdapBinder {
         candidates: &mut VecDeque<String>,
         deadline: Instant,
     ) -> Result<(String, ldap3::Ldap), String> {
-        let mut problem = "there is no controller to ask".to_owned();
+        let mut problem = "no domain controller is available".to_owned();
         let mut in_flight: HashSet<String> = HashSet::new();
         let mut tasks = JoinSet::new();
         let mut next = Instant::now();
@@ -191,7 +193,8 @@ impl LdapBinder {
                     match connected {
                         Ok(ldap) => return Ok((controller, ldap)),
                         Err(error) => {
-                            tracing::warn!(target: "warning", controller, error, "controller not reached");
+                            tracing::warn!(target: "warning", controller, error,
+                                "cannot connect to domain controller");
                             problem = format!("{controller}: {error}");
                             self.open_breaker(&controller, source.tls, tls);
                         }
@@ -212,7 +215,7 @@ impl LdapBinder {
                     for controller in &in_flight {
                         self.open_breaker(controller, source.tls, tls);
                     }
-                    return Err("no controller could be connected to in time".to_owned());
+                    return Err("timed out connecting to the domain controllers".to_owned());
                 }
             }
         }
@@ -242,7 +245,7 @@ impl LdapBinder {
         }
         let last = self.last_good.lock().get(&source.id).cloned();
         let query = timeout(DISCOVERY_TIMEOUT, locate_controllers(source, last.as_deref())).await;
-        let query = query.unwrap_or_else(|_| Err("DNS does not answer".to_owned()));
+        let query = query.unwrap_or_else(|_| Err("the DNS query timed out".to_owned()));
         let (controllers, dns_failed_at) = match (query, cached) {
             (Ok(mut found), _) => {
                 found.truncate(MAX_CONTROLLERS);
@@ -268,7 +271,7 @@ async fn try_bind(ldap: &mut ldap3::Ldap, entry: &UserEntry, password: &str) -> 
     match ldap.with_controls(ppolicy::request()).simple_bind(&entry.name, password).await {
         // The controller has not checked the password.
         Ok(result) if matches!(result.rc, code::BUSY | code::UNAVAILABLE) => {
-            BindAttempt::NotProcessed(format!("result {}", result.rc))
+            BindAttempt::NotProcessed(format!("LDAP result code {}", result.rc))
         }
         Ok(result) => match check_bind_result(&result) {
             Ok(()) => BindAttempt::Final(Ok(entry.read(ldap).await)),
@@ -285,7 +288,7 @@ async fn connect_with_timeout(
     config: &Option<Arc<ClientConfig>>,
 ) -> Result<ldap3::Ldap, String> {
     let connected = timeout(CONNECT_TIMEOUT, connect(controller, tls, config)).await;
-    connected.unwrap_or_else(|_| Err("no connection in time".to_owned()))
+    connected.unwrap_or_else(|_| Err("the connection attempt timed out".to_owned()))
 }
 
 /// Returns whether a controller sends any response to an anonymous root DSE query (RFC 4512 §5.1).
@@ -301,7 +304,7 @@ async fn connect(
     config: &Option<Arc<ClientConfig>>,
 ) -> Result<ldap3::Ldap, String> {
     if controller.is_empty() || controller.contains(['/', '@', '?', '#', '\\']) {
-        return Err("this is not a host name".to_owned());
+        return Err("invalid host name".to_owned());
     }
     let mut settings = LdapConnSettings::new().set_starttls(tls == SourceTls::StartTls);
     if let Some(config) = config {
@@ -317,7 +320,7 @@ async fn connect(
     // The task ends when `ldap` is dropped.
     tokio::spawn(async move {
         if let Err(error) = connection.drive().await {
-            tracing::debug!(target: "debug", %error, "connection to a controller ended");
+            tracing::debug!(target: "debug", %error, "connection to domain controller closed");
         }
     });
     Ok(ldap)
@@ -325,7 +328,11 @@ async fn connect(
 
 /// Returns a TLS configuration that trusts only these CAs, or `None` to use the system's roots.
 fn client_config(ca: &str) -> Result<Option<Arc<ClientConfig>>, VerifyError> {
-    let unusable = |e: String| VerifyError::misconfigured(format!("the source's CA: {e}"));
+    let unusable = |e: String| {
+        VerifyError::misconfigured(format!(
+            "invalid CA certificate in the directory connection: {e}"
+        ))
+    };
     posthouse_sources::client_config(ca).map_err(unusable)
 }
 

@@ -36,7 +36,7 @@ pub(super) fn user_entry(
     account: &Account,
 ) -> Result<UserEntry, VerifyError> {
     let entry = UserEntry::new(source, source_options(&directories.ctx, source)?, account);
-    let entry = entry.ok_or_else(|| no_bind_name_error("no name to bind as"))?;
+    let entry = entry.ok_or_else(|| no_bind_name_error("it has no bind name"))?;
     let mut moved = directories.entry_cache.moved.lock();
     match moved.get(&account.id) {
         Some((before, current)) if *before == entry.name => Ok(entry.with_bind_name(current)),
@@ -199,7 +199,9 @@ pub(super) async fn bind_as_source(
     let (now, refused) = (directories.ctx.now(), &directories.entry_cache.refused);
     let known = refused.lock().get(&source.id).cloned();
     if known.is_some_and(|(secret, until)| secret == source.bind_secret && until > now) {
-        return Err(VerifyError::misconfigured("the password of the source's account was refused"));
+        return Err(VerifyError::misconfigured(
+            "the directory rejected the password of the bind account",
+        ));
     }
     let result = ldap.simple_bind(&source.bind_name, &secret).await;
     let result = result.map_err(|error| VerifyError::Unreachable(error.to_string()))?;
@@ -209,11 +211,11 @@ pub(super) async fn bind_as_source(
                 .lock()
                 .insert(source.id, (source.bind_secret.clone(), now.after(BIND_FAILURE_BACKOFF)));
         }
-        VerifyError::misconfigured(format!("the source's account cannot sign on: {reason}"))
+        VerifyError::misconfigured(format!("the bind account cannot authenticate: {reason}"))
     })?;
     Ok(true)
 }
 
 fn timeout_error() -> VerifyError {
-    VerifyError::Unreachable("the directory did not answer in time".to_owned())
+    VerifyError::Unreachable("the directory did not respond in time".to_owned())
 }

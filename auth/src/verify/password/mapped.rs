@@ -23,8 +23,9 @@ pub(crate) async fn verify(
     password: &Password,
     deadline: Instant,
 ) -> Result<(), VerifyError> {
-    let source = account_source(&directories.ctx, account)
-        .ok_or_else(|| VerifyError::misconfigured("the account's source was removed"))?;
+    let source = account_source(&directories.ctx, account).ok_or_else(|| {
+        VerifyError::misconfigured("the account's directory connection was removed")
+    })?;
     // A generic LDAP directory need not have a Kerberos realm, so its passwords are always verified
     // by a bind.
     let has_realm = source.kind != SourceKind::Ldap;
@@ -69,12 +70,11 @@ async fn verify_by_kerberos(
     password: &Password,
     deadline: Instant,
 ) -> Result<(), VerifyError> {
-    let acceptor = directories
-        .keytabs
-        .acceptor()
-        .ok_or_else(|| VerifyError::misconfigured("there is no keytab to prove with"))?;
+    let acceptor = directories.keytabs.acceptor().ok_or_else(|| {
+        VerifyError::misconfigured("there is no keytab to verify the KDC's ticket")
+    })?;
     let name = primary_principal(account)
-        .ok_or_else(|| no_bind_name_error("no Kerberos principal"))?
+        .ok_or_else(|| no_bind_name_error("it has no Kerberos principal"))?
         .to_owned();
     let password = password.clone();
     let job = move || match kerberos::verify_password(&name, password.as_sent(), acceptor) {
@@ -89,7 +89,7 @@ async fn verify_by_kerberos(
     let work = directories.kdc_pool.run(job);
     let verified = tokio::time::timeout_at(deadline, work)
         .await
-        .map_err(|_| VerifyError::NoResponse("no KDC answered in time".to_owned()))?
+        .map_err(|_| VerifyError::NoResponse("no KDC responded in time".to_owned()))?
         .map_err(|_| VerifyError::NotSent(AuthError::Busy))??;
     let verified = principal::account(&*directories.ctx.directory, &verified)
         .map_err(VerifyError::Rejected)?;

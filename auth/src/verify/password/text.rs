@@ -25,7 +25,7 @@ impl Password {
             return Err(AuthError::Malformed("the password is too long".to_owned()));
         }
         if text.contains('\0') {
-            return Err(AuthError::Malformed("the password holds NUL".to_owned()));
+            return Err(AuthError::Malformed("the password contains NUL".to_owned()));
         }
         Ok(Self(Zeroizing::new(text.to_owned())))
     }
@@ -55,7 +55,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), AuthError> {
         return Err(AuthError::Malformed("the name is empty or too long".to_owned()));
     }
     if name.contains('\0') {
-        return Err(AuthError::Malformed("the name holds NUL".to_owned()));
+        return Err(AuthError::Malformed("the name contains NUL".to_owned()));
     }
     Ok(())
 }

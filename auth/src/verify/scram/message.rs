@@ -53,7 +53,7 @@ pub(crate) fn client_first(input: &[u8]) -> Result<ClientFirst<'_>, AuthError> {
     let mut parts = text.splitn(3, ',');
     let (flag, authzid, bare) = (parts.next(), parts.next(), parts.next());
     let (Some(flag), Some(authzid), Some(bare)) = (flag, authzid, bare) else {
-        return Err(malformed("the SCRAM message is cut off"));
+        return Err(malformed("the SCRAM message is truncated"));
     };
     let gs2_header = text.get(..text.len() - bare.len()).unwrap_or_default();
     let flag = match (flag, flag.strip_prefix("p=")) {
@@ -105,9 +105,10 @@ fn text(input: &[u8]) -> Result<&str, AuthError> {
     if input.len() > MAX_MESSAGE_LEN {
         return Err(malformed("the SCRAM message is too long"));
     }
-    let text = std::str::from_utf8(input).map_err(|_| malformed("SCRAM is not UTF-8"))?;
+    let text =
+        std::str::from_utf8(input).map_err(|_| malformed("the SCRAM message is not UTF-8"))?;
     if text.contains('\0') {
-        return Err(malformed("the SCRAM message holds NUL"));
+        return Err(malformed("the SCRAM message contains NUL"));
     }
     Ok(text)
 }
@@ -131,7 +132,7 @@ fn saslname(text: &str) -> Result<String, AuthError> {
         let (character, rest) = match (piece.strip_prefix("2C"), piece.strip_prefix("3D")) {
             (Some(rest), _) => (',', rest),
             (_, Some(rest)) => ('=', rest),
-            _ => return Err(malformed("the name holds a bare =")),
+            _ => return Err(malformed("the name contains an unescaped =")),
         };
         out.push(character);
         out.push_str(rest);

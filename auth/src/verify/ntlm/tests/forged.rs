@@ -81,7 +81,7 @@ async fn exchange(
     let challenge = match exchange.step(&client.negotiate).await {
         Step::Challenge(challenge) => challenge,
         Step::Failed(reason) => return Err(reason),
-        Step::Done { .. } => panic!("signed on without a response"),
+        Step::Done { .. } => panic!("authenticated without a response"),
     };
     let result = match exchange.step(&answer(&challenge)).await {
         Step::Done { identity, .. } => Ok(identity.account.name.clone()),
@@ -138,7 +138,7 @@ async fn ntlm_is_offered_only_over_tls_to_configured_networks() {
     assert!(auth.offered_mechanisms(&tls_origin(Service::Ldap)).contains(&"GSS-SPNEGO"));
     assert!(auth.offered_mechanisms(&tls_origin(Service::Http)).contains(&"Negotiate"));
     fake.set(key::NTLM_LOCAL_HASHES, 0);
-    assert!(!offered(&from([192, 0, 2, 200])), "there is nobody who could sign on");
+    assert!(!offered(&from([192, 0, 2, 200])), "no user could authenticate");
     fake.set(key::NTLM_LOCAL_HASHES, 1);
     fake.texts.lock().clear();
     assert!(!offered(&from([192, 0, 2, 200])));

@@ -33,7 +33,7 @@ async fn hostile_input_is_rejected_without_affecting_other_clients() {
         (long.clone().into_bytes(), "-ERR the line is too long"),
         ([b"AUTH PLAIN ".to_vec(), million.clone()].concat(), "-ERR the line is too long"),
         (format!("USER {long}").into_bytes(), "-ERR the line is too long"),
-        (b"USER a\0b\r\nPASS x".to_vec(), "-ERR malformed sign-on"),
+        (b"USER a\0b\r\nPASS x".to_vec(), "-ERR malformed authentication request"),
         (b"\xff\xfe\r\nNOOP".to_vec(), "-ERR the line is not UTF-8"),
         (b"XYZZY\r\n".repeat(30), "-ERR unknown command"),
         (b"GET / HTTP/1.1\r\nHost: x\r\n".to_vec(), "-ERR unknown command"),

@@ -90,7 +90,7 @@ async fn stls_and_sasl_work_with_and_without_initial_response() {
         c.command(&STANDARD.encode("ada")).await,
         format!("+ {}", STANDARD.encode("Password:"))
     );
-    assert_eq!(c.command(&STANDARD.encode("wrong")).await, "-ERR [AUTH] sign-on failed");
+    assert_eq!(c.command(&STANDARD.encode("wrong")).await, "-ERR [AUTH] authentication failed");
     assert!(c.command("AUTH PLAIN =").await.starts_with("-ERR"));
     assert!(c.command("AUTH PLAIN !!").await.starts_with("-ERR no base64"));
     // The fifth failed login closes the connection.
