@@ -105,7 +105,7 @@ mod tests {
         assert!(unbound.try_bind(Port::Pop3, address).await.unwrap().is_none());
         let problems = unbound.problems();
         assert_eq!((problems[0].service, problems[0].address), ("pop3", address));
-        assert!(problems[0].reason.contains("listens there"), "{problems:?}");
+        assert!(problems[0].reason.contains("the port is in use by"), "{problems:?}");
         let later = tokio::spawn(unbound.clone().bind_with_retry(Port::Pop3, address));
         assert_eq!(unbound.addresses(), [(Port::Pop3, address)]);
         drop(occupant);

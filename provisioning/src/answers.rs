@@ -231,7 +231,7 @@ impl Answers {
     /// Parses an answers file, and reads the CA and password files to which it refers.
     pub fn from_toml(text: &str) -> Result<Self, AnswersError> {
         if text.len() > Self::MAX_FILE_SIZE {
-            return Err(AnswersError::Syntax("it is larger than 1 MiB".to_owned()));
+            return Err(AnswersError::Syntax("the file is larger than 1 MiB".to_owned()));
         }
         // The error must not quote the line: it may hold a password.
         let mut answers: Self = toml::from_str(text).map_err(|error| {
@@ -269,7 +269,7 @@ impl Answers {
         };
         let named = self.site.is_empty() || !self.site.trim().is_empty();
         if !named || self.site.chars().any(char::is_control) || self.site.len() > MAX_SITE_LEN {
-            let message = "a site has a name of at most 64 letters".to_owned();
+            let message = "the site name must be printable text of at most 64 bytes".to_owned();
             problems.push(InvalidAnswer { field: "site".to_owned(), message });
         }
         problems
@@ -289,9 +289,13 @@ impl Answers {
         check("host", is_valid_host(&self.host), INVALID_HOST_MESSAGE);
         for (position, link) in self.links.iter().enumerate() {
             let field = format!("links[{position}]");
-            check(&field, is_valid_link(link), "host and port are needed, such as 10.1.0.2:4041");
+            check(
+                &field,
+                is_valid_link(link),
+                "a host and port are required, such as 10.1.0.2:4041",
+            );
         }
-        let from_cluster = "it comes from the cluster: leave it out when joining";
+        let from_cluster = "omit this when joining: it comes from the cluster";
         check("domain", self.domain.is_empty(), from_cluster);
         check("administrator", self.administrator.name.is_empty(), from_cluster);
         check("directory", self.directory.is_none(), from_cluster);
@@ -313,9 +317,9 @@ impl Answers {
         check(
             "domain",
             is_valid_host(&self.domain),
-            "a mail domain is needed, such as example.test",
+            "a mail domain is required, such as example.test",
         );
-        check("links", self.links.is_empty(), "they are asked only when joining a cluster");
+        check("links", self.links.is_empty(), "links apply only when joining a cluster");
         check_user("administrator", &self.administrator, &mut check);
         for (position, user) in self.users.iter().enumerate() {
             check_user(&format!("users[{position}]"), user, &mut check);
@@ -329,13 +333,18 @@ impl Answers {
         }
         if let Some(directory) = &self.directory {
             let field = |name: &str| format!("directory.{name}");
-            check(&field("domain"), is_valid_host(&directory.domain), "such as ad.example.test");
-            let needed = "it is needed to read the directory";
+            check(
+                &field("domain"),
+                is_valid_host(&directory.domain),
+                "a domain name is required, such as ad.example.test",
+            );
+            let needed = "this is required to read the directory";
             let [name, password] = [directory.bind_name.trim(), directory.bind_password.expose()];
             if directory.creates_machine_account() {
-                let own = "leave it out: a cluster that joins reads with its own account";
+                let own = "omit this when joining: the cluster reads the directory with its \
+                     machine account";
                 check(&field("bind_name"), name.is_empty() && password.is_empty(), own);
-                let later = "leave it out with join: change the source afterwards";
+                let later = "omit this when joining: edit the directory connection afterwards";
                 check(&field("base"), directory.base.trim().is_empty(), later);
                 check(&field("user_filter"), directory.user_filter.trim().is_empty(), later);
             } else {
@@ -343,7 +352,7 @@ impl Answers {
                 check(&field("bind_password"), !password.is_empty(), needed);
             }
             if let Some(join) = &directory.join {
-                let needed = "it is needed to join the directory";
+                let needed = "this is required to join the Active Directory domain";
                 check(&field("join.user"), !join.user.trim().is_empty(), needed);
                 check(&field("join.password"), !join.password.expose().is_empty(), needed);
                 let hosts = join.names.iter().all(|name| is_valid_host(name));
@@ -356,9 +365,10 @@ impl Answers {
 
 /// The maximum length of a site name, in bytes.
 const MAX_SITE_LEN: usize = 64;
-const INVALID_HOST_MESSAGE: &str = "a full host name is needed, such as mail.example.test";
+const INVALID_HOST_MESSAGE: &str =
+    "a fully qualified host name is required, such as mail.example.test";
 const INVALID_NAME_MESSAGE: &str =
-    "lower-case letters, digits, dot, hyphen and underscore are allowed";
+    "only lower-case letters, digits, dots, hyphens and underscores are allowed";
 
 fn check_user(field: &str, user: &UserAnswers, check: &mut impl FnMut(&str, bool, &str)) {
     check(&format!("{field}.name"), is_valid_name(&user.name), INVALID_NAME_MESSAGE);

@@ -48,10 +48,10 @@ pub enum ApplyError {
     #[error("{}", .0.iter().map(|p| format!("{}: {}", p.field, p.message)).collect::<Vec<_>>().join("; "))]
     Invalid(Vec<InvalidAnswer>),
     /// The node is already set up, and is left unchanged.
-    #[error("this node is set up already; nothing was changed")]
+    #[error("this node is already set up; nothing was changed")]
     AlreadySetUp,
     /// The data directory could not be opened.
-    #[error("the node's data cannot be opened: {0}")]
+    #[error("cannot open the node's data directory: {0}")]
     Open(String),
     /// The change to the replicated directory failed.
     #[error(transparent)]
@@ -85,15 +85,15 @@ pub async fn apply_with_progress(
     }
     if answers.join.is_some() {
         return Err(ApplyError::Join(
-            "these answers join a cluster; no domain was made".to_owned(),
+            "these answers are for joining a cluster; no domain was created".to_owned(),
         ));
     }
     let keytab = read_keytab(answers.directory.as_ref()).await?;
     if answers.directory.as_ref().is_some_and(DirectoryAnswers::creates_machine_account) {
-        progress("Looking at the directory");
+        progress("Checking the directory");
     }
     let membership = directory::prepare_join(answers).await?;
-    progress("Making the domain");
+    progress("Creating the domain");
     let parts = opener.open(&answers.host, answers.site()).await.map_err(ApplyError::Open)?;
     if parts.directory.is_set_up() {
         return Err(ApplyError::AlreadySetUp);
@@ -102,23 +102,25 @@ pub async fn apply_with_progress(
     builder.add_all(answers).await;
     let DomainBuilder { changes, outcome, users, .. } = builder;
     let mut outcome = outcome;
-    let actor = || Actor::System("set-up".to_owned());
+    let actor = || Actor::System("setup".to_owned());
     let change = || parts.directory.change(actor(), Change::All(changes.clone()));
     create_domain(change, || parts.directory.is_set_up()).await?;
     for user in users {
         let request =
             Request::CreateMailbox { mailbox: MailboxId(user.0), quota: Quota::default() };
         if let Err(error) = parts.stores.request(request).await {
-            outcome.warnings.push(format!("a mailbox will be made later: {error}"));
+            outcome
+                .warnings
+                .push(format!("a mailbox could not be created and will be created later: {error}"));
         }
     }
     if let Some(keytab) = keytab
         && let Err(error) = parts.auth.put_keytab(actor(), &keytab).await
     {
-        outcome.warnings.push(format!("the keytab was not taken: {error}"));
+        outcome.warnings.push(format!("the keytab was rejected: {error}"));
     }
     if let Some(ready) = membership {
-        progress("Joining the directory");
+        progress("Joining the Active Directory domain");
         match directory::join(&parts, ready).await {
             Ok(report) => {
                 let machine = report.machine;
@@ -126,16 +128,18 @@ pub async fn apply_with_progress(
                 outcome.warnings.extend(report.warnings);
             }
             Err(error) => {
-                outcome.warnings.push(format!("the directory was not joined: {error}"));
+                outcome
+                    .warnings
+                    .push(format!("joining the Active Directory domain failed: {error}"));
             }
         }
     }
     if let Some(credentials) =
         answers.directory.as_ref().and_then(DirectoryAnswers::key_administrator)
     {
-        progress("Having the directory make keys");
+        progress("Creating Kerberos service keys");
         if let Err(error) = directory::create_service_keys(&parts, credentials).await {
-            outcome.warnings.push(format!("nobody can sign on with a ticket yet: {error}"));
+            outcome.warnings.push(format!("users cannot sign in with Kerberos yet: {error}"));
         }
     }
     Ok(outcome)

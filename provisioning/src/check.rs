@@ -81,25 +81,32 @@ impl PreflightChecker {
             Err(error) => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Failed,
-                format!("{} cannot be written: {error}", self.data.display()),
-                "choose a folder on a writable disk that belongs to the user that Posthouse runs as",
+                format!("cannot write to {}: {error}", self.data.display()),
+                "choose a data directory on a writable disk, owned by the user that Posthouse \
+                 runs as",
             ),
             Ok((free, _)) if free < MIN_FREE_BYTES => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Failed,
                 format!("only {} MiB are free", free >> 20),
-                "free some space or choose another data folder; at least 1 GiB is needed to start",
+                "free up space or choose another data directory; at least 1 GiB is required to \
+                 start",
             ),
             Ok((free, sync)) if sync > SLOW_SYNC_THRESHOLD => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Warning,
-                format!("{} GiB free; a sync takes {} ms", free >> 30, sync.as_millis()),
-                "every acknowledged message waits for a sync: a solid-state disk makes mail faster",
+                format!("{} GiB free; an fsync takes {} ms", free >> 30, sync.as_millis()),
+                "every message is synced to disk before it is acknowledged, so an SSD speeds up \
+                 delivery",
             ),
             Ok((free, sync)) => PreflightCheck::new(
                 "disk",
                 CheckOutcome::Ok,
-                format!("{} GiB free; a sync takes {:.1} ms", free >> 30, sync.as_secs_f64() * 1e3),
+                format!(
+                    "{} GiB free; an fsync takes {:.1} ms",
+                    free >> 30,
+                    sync.as_secs_f64() * 1e3
+                ),
                 "",
             ),
         }
@@ -145,8 +152,8 @@ fn check_clock() -> PreflightCheck {
         return PreflightCheck::new(
             "clock",
             CheckOutcome::Failed,
-            format!("it shows {formatted}, which lies before this version was built"),
-            "set the clock or let it be set by NTP; Kerberos refuses differences above 5 minutes",
+            format!("the system time is {formatted}, which is before this version was built"),
+            "set the clock or enable NTP; Kerberos tolerates at most 5 minutes of clock skew",
         );
     }
     let timesyncd = Path::new("/run/systemd/timesync");
@@ -156,7 +163,7 @@ fn check_clock() -> PreflightCheck {
         return PreflightCheck::new(
             "clock",
             CheckOutcome::Ok,
-            format!("it shows {formatted} and is kept by NTP"),
+            format!("the system time is {formatted} and is synchronised by NTP"),
             "",
         );
     }
@@ -164,18 +171,20 @@ fn check_clock() -> PreflightCheck {
     // enable NTP by hand, it is already running and only needs a reachable time server.
     let (found, remedy) = match timesyncd.exists() {
         true => (
-            "no time server has answered yet",
-            "name one that this network reaches; Kerberos refuses differences above 5 minutes",
+            "no time server has responded yet",
+            "configure a time server that this network can reach; Kerberos tolerates at most 5 \
+             minutes of clock skew",
         ),
         false => (
-            "nothing was found that keeps it right",
-            "turn on NTP (systemd-timesyncd or chrony); Kerberos refuses differences above 5 minutes",
+            "no time synchronisation service was found",
+            "enable NTP (systemd-timesyncd or chrony); Kerberos tolerates at most 5 minutes of \
+             clock skew",
         ),
     };
     PreflightCheck::new(
         "clock",
         CheckOutcome::Warning,
-        format!("it shows {formatted}; {found}"),
+        format!("the system time is {formatted}; {found}"),
         remedy,
     )
 }
@@ -186,8 +195,8 @@ async fn check_dns(host: &str, domain: &str) -> PreflightCheck {
         return PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
-            "this machine has no DNS server".into(),
-            "name a DNS server in the network settings",
+            "no DNS server is configured".into(),
+            "configure a DNS server in the network settings",
         );
     };
     let lookup = async {
@@ -199,14 +208,14 @@ async fn check_dns(host: &str, domain: &str) -> PreflightCheck {
         Ok((Ok(Some(address)), true)) => PreflightCheck::new(
             "dns",
             CheckOutcome::Ok,
-            format!("{host} is {address}, and {domain} has an MX record"),
+            format!("{host} resolves to {address}, and {domain} has an MX record"),
             "",
         ),
         Ok((Ok(Some(address)), false)) => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
-            format!("{host} is {address}, but {domain} has no MX record"),
-            "add an MX record that names this host, or mail from outside will not find it",
+            format!("{host} resolves to {address}, but {domain} has no MX record"),
+            "add an MX record that points to this host so that it receives external mail",
         ),
         Ok(_) => PreflightCheck::new(
             "dns",
@@ -217,7 +226,7 @@ async fn check_dns(host: &str, domain: &str) -> PreflightCheck {
         Err(_) => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
-            "the DNS server does not answer".into(),
+            "the DNS server does not respond".into(),
             "check the DNS server in the network settings",
         ),
     }
@@ -257,8 +266,8 @@ mod tests {
         let checks = checker.run("", "").await;
         let port = checks.iter().find(|check| check.name.starts_with("port")).unwrap();
         assert_eq!(port.outcome, CheckOutcome::Warning, "{checks:?}");
-        assert!(port.detail.contains("listens there"), "{port:?}");
-        assert!(port.remedy.contains("stop it"), "{port:?}");
+        assert!(port.detail.contains("the port is in use by"), "{port:?}");
+        assert!(port.remedy.contains("stop that process"), "{port:?}");
     }
 
     #[test]

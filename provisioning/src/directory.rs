@@ -68,7 +68,7 @@ pub async fn probe_directory(answers: &Answers) -> Result<(), DirectoryJoinError
     let mut problems = answers.problems().into_iter();
     let invalid = problems.find(|problem| problem.field.starts_with("directory"));
     if let Some(InvalidAnswer { field, message }) = invalid {
-        let remedy = "Correct the answer.".to_owned();
+        let remedy = "Correct the value.".to_owned();
         return Err(DirectoryJoinError { message, remedy, field, certificate: None });
     }
     match &answers.directory {
@@ -141,13 +141,15 @@ fn pinned_certificate(
         certificate,
     };
     let Some(presented) = &probe.certificate else {
-        return Err(error("Look at the controller's certificate.".to_owned(), None));
+        return Err(error("Check the domain controller's certificate.".to_owned(), None));
     };
     if !fingerprint.is_empty() && normalise(fingerprint) == normalise(&presented.fingerprint) {
         return Ok(presented.pem.clone());
     }
     let remedy = format!(
-        "The controller {} shows the certificate {} with the fingerprint {}: compare it there, and agree by trust = '…' in [directory.join].",
+        "The domain controller {} presents the certificate {} with the fingerprint {}. Verify the \
+         fingerprint on the domain controller, then accept it with trust = '…' in \
+         [directory.join].",
         probe.controller, presented.subject, presented.fingerprint
     );
     Err(error(remedy, Some(Box::new(presented.clone()))))
@@ -172,8 +174,9 @@ pub(crate) async fn join(parts: &NodeState, prepared: PreparedJoin) -> Result<Jo
         replace: credentials.replace,
     };
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
-    let joined = membership.join(Actor::System("set-up".to_owned()), request).await;
-    let hint = "Then join it on the page Membership, or by `posthouse directory join`.";
+    let joined = membership.join(Actor::System("setup".to_owned()), request).await;
+    let hint = "Then join under Authentication › Active Directory join, or run `posthouse \
+         directory join`.";
     joined.map_err(|e| format!("{} {hint}", e.explain()))
 }
 
@@ -184,9 +187,9 @@ pub(crate) async fn create_service_keys(
     credentials: &DirectoryJoinAnswers,
 ) -> Result<(), String> {
     let sources = parts.directory.sources();
-    let source = sources.first().ok_or("there is no directory")?;
+    let source = sources.first().ok_or("no directory is connected")?;
     let membership = Membership::new(parts.auth.clone(), parts.directory.clone());
-    let (actor, names) = (Actor::System("set-up".to_owned()), credentials.names.clone());
+    let (actor, names) = (Actor::System("setup".to_owned()), credentials.names.clone());
     let result = membership
         .create_service_keys(
             actor,
@@ -197,6 +200,6 @@ pub(crate) async fn create_service_keys(
         )
         .await;
     let hint =
-        format!("Then: posthouse directory keys '{}' --user {}", source.name, credentials.user);
+        format!("Then run: posthouse directory keys '{}' --user {}", source.name, credentials.user);
     result.map(drop).map_err(|error| format!("{} {hint}", error.explain()))
 }

@@ -39,7 +39,7 @@ pub async fn join(
         return Err(ApplyError::Invalid(problems));
     }
     let Some(code) = &answers.join else {
-        let message = "the code of `posthouse cluster invite` is missing".to_owned();
+        let message = "the join code from `posthouse cluster invite` is missing".to_owned();
         return Err(ApplyError::Invalid(vec![InvalidAnswer { field: "join".to_owned(), message }]));
     };
     let host = answers.host.to_ascii_lowercase();

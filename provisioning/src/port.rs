@@ -26,19 +26,25 @@ impl BindDiagnosis {
     pub fn from_error(address: SocketAddr, error: &Error) -> Self {
         let (reason, remedy) = match error.kind() {
             ErrorKind::AddrInUse => (
-                format!("{} listens there", describe_port_owner(address)),
+                format!("the port is in use by {}", describe_port_owner(address)),
                 format!(
-                    "stop it (as root, `ss -ltnp sport = :{}` names it), or move the port with `posthouse ports`; it is taken as soon as it is free",
+                    "stop that process (`ss -ltnp sport = :{}` as root identifies it), or change \
+                     the port with `posthouse ports`; Posthouse binds the port as soon as it is \
+                     free",
                     address.port()
                 ),
             ),
             ErrorKind::AddrNotAvailable => (
-                "this machine does not have the address".to_owned(),
-                "correct it in node.toml, or in the settings of the network; it is taken as soon as it is there".to_owned(),
+                "the address is not assigned to this machine".to_owned(),
+                "correct the address in node.toml or in the network settings; Posthouse binds it \
+                 as soon as it is assigned"
+                    .to_owned(),
             ),
             ErrorKind::PermissionDenied => (
                 error.to_string(),
-                "ports below 1024 need the capability CAP_NET_BIND_SERVICE (the systemd unit has it), or move the port in node.toml (or try --listen loopback)".to_owned(),
+                "ports below 1024 require the capability CAP_NET_BIND_SERVICE, which the systemd \
+                 unit grants; otherwise change the port in node.toml or try --listen loopback"
+                    .to_owned(),
             ),
             _ => (error.to_string(), "correct the address in node.toml".to_owned()),
         };
@@ -54,14 +60,14 @@ fn describe_port_owner(address: SocketAddr) -> String {
         let socket = ListeningSocket::parse(line)?;
         socket.conflicts_with(address).then_some(socket)
     });
-    let Some(socket) = found else { return "another program".to_owned() };
+    let Some(socket) = found else { return "another process".to_owned() };
     if let Some((process, name)) = find_socket_process(socket.inode) {
         return format!("{name} (process {process})");
     }
     // The service cannot see other users' processes, but it can see their sockets.
     match User::from_uid(Uid::from_raw(socket.user)) {
-        Ok(Some(user)) => format!("a program of the user {}", user.name),
-        _ => format!("a program of the user {}", socket.user),
+        Ok(Some(user)) => format!("a process of user {}", user.name),
+        _ => format!("a process of user {}", socket.user),
     }
 }
 

@@ -47,9 +47,9 @@ impl Console for Terminal {
 /// The input ended or the administrator cancelled setup. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum SetupAbortedError {
-    #[error("set-up was aborted; nothing was changed")]
+    #[error("setup was aborted; nothing was changed")]
     EndOfInput,
-    #[error("the terminal failed: {0}")]
+    #[error("terminal I/O failed: {0}")]
     Io(#[from] io::Error),
 }
 
@@ -64,7 +64,7 @@ pub fn prompt_answers(
     probe_directory: DirectoryProbe<'_>,
 ) -> Result<Answers, SetupAbortedError> {
     console.print_line(
-        "Posthouse set-up. Ctrl-C aborts; nothing is changed before the last question.",
+        "Posthouse setup. Press Ctrl-C to abort. Nothing is changed until you confirm.",
     )?;
     let machine = HostnameSuggestion::new(machine);
     match choose_mode(console)? {
@@ -92,7 +92,8 @@ fn prompt_new_domain(
             a.administrator.name = v;
         },
     )?;
-    let display_name = prompt_with_default(console, "Name of the first administrator", &name)?;
+    let display_name =
+        prompt_with_default(console, "Display name of the first administrator", &name)?;
     let password = prompt_new_password(console)?;
     answers.administrator =
         UserAnswers { name, display_name, password: Some(password), phone: String::new() };
@@ -104,7 +105,7 @@ fn prompt_new_domain(
         .print_line(&format!("Administrator  {}@{}", answers.administrator.name, answers.domain))?;
     let mapped = answers.directory.as_ref().map_or("none", |d| d.domain.as_str());
     console.print_line(&format!("Directory      {mapped}"))?;
-    if confirm(console, "Set up like this?", true)? {
+    if confirm(console, "Set up with these settings?", true)? {
         Ok(answers)
     } else {
         Err(SetupAbortedError::EndOfInput)
@@ -128,7 +129,7 @@ fn prompt_join(
     machine: &HostnameSuggestion,
 ) -> Result<Answers, SetupAbortedError> {
     console.print_line(
-        "On a node of the cluster, `posthouse cluster invite` prints the code; it works once.",
+        "Run `posthouse cluster invite` on a cluster node to get a single-use join code.",
     )?;
     let (code, addresses) = loop {
         let code = prompt_with_default(console, "Code", "")?;
@@ -138,18 +139,18 @@ fn prompt_join(
         }
     };
     let host = prompt_host(console, machine)?;
-    let site = prompt_with_default(console, "Site (empty: that of the node that answers)", "")?;
+    let site = prompt_with_default(console, "Site (empty: same as the contacted node)", "")?;
     let links = prompt_links(console)?;
-    let site_shown = if site.is_empty() { "as the node that answers" } else { &site };
-    let links_shown = if links.is_empty() { "found out".to_owned() } else { links.join(", ") };
+    let site_shown = if site.is_empty() { "same as the contacted node" } else { &site };
+    let links_shown = if links.is_empty() { "automatic".to_owned() } else { links.join(", ") };
     console.print_line("")?;
-    console.print_line(&format!("Joins through  {}", addresses.join(", ")))?;
+    console.print_line(&format!("Join through   {}", addresses.join(", ")))?;
     console.print_line(&format!("Host name      {host}"))?;
     console.print_line(&format!("Site           {site_shown}"))?;
     console.print_line(&format!("Addresses      {links_shown}"))?;
     let join = Some(Password::new(code));
     let answers = Answers { join, host, site, links, ..Answers::default() };
-    if confirm(console, "Join like this?", true)? {
+    if confirm(console, "Join with these settings?", true)? {
         Ok(answers)
     } else {
         Err(SetupAbortedError::EndOfInput)
@@ -158,7 +159,7 @@ fn prompt_join(
 
 fn prompt_links(console: &mut dyn Console) -> Result<Vec<String>, SetupAbortedError> {
     loop {
-        let text = "Addresses (host:port) where other nodes reach this one (empty: found out)";
+        let text = "Addresses (host:port) at which other nodes reach this node (empty: automatic)";
         let links = split_list(&prompt_with_default(console, text, "")?);
         // The addresses are validated as part of a join with a placeholder invitation code. That
         // code is invalid, so only the errors in the addresses are examined.
@@ -200,12 +201,14 @@ enum SetupMode {
 fn choose_mode(console: &mut dyn Console) -> Result<SetupMode, SetupAbortedError> {
     console.print_line("  1  New domain")?;
     console.print_line("  2  Join a cluster")?;
-    console.print_line("  3  Restore a backup (comes later)")?;
+    console.print_line("  3  Restore a backup (not available here)")?;
     loop {
-        match prompt_with_default(console, "What shall this node be?", "1")?.as_str() {
+        match prompt_with_default(console, "Setup type", "1")?.as_str() {
             "1" => return Ok(SetupMode::NewDomain),
             "2" => return Ok(SetupMode::Join),
-            _ => console.print_line("  1 or 2; a backup cannot be restored in this version")?,
+            _ => console.print_line(
+                "  enter 1 or 2; to restore a backup, use `posthouse backup restore`",
+            )?,
         }
     }
 }
@@ -265,11 +268,11 @@ fn prompt_new_password(console: &mut dyn Console) -> Result<Password, SetupAbort
             continue;
         }
         let again =
-            console.prompt_secret("The same again:")?.ok_or(SetupAbortedError::EndOfInput)?;
+            console.prompt_secret("Confirm password:")?.ok_or(SetupAbortedError::EndOfInput)?;
         if again == password.expose() {
             return Ok(password);
         }
-        console.print_line("  the two differ")?;
+        console.print_line("  the passwords do not match")?;
     }
 }
 

@@ -168,7 +168,7 @@ fn check_csrf_header(headers: &HeaderMap) -> Result<(), SetupApiError> {
         return Err(SetupApiError::new(
             StatusCode::FORBIDDEN,
             "cross_site",
-            "not from the set-up page",
+            "the request did not come from the setup wizard",
             "",
         ));
     }
@@ -187,8 +187,8 @@ fn authorise(setup: &WebSetup, headers: &HeaderMap) -> Result<(), SetupApiError>
         _ => Err(SetupApiError::new(
             StatusCode::UNAUTHORIZED,
             "no_code",
-            "the set-up code is needed first",
-            "type the code that the console shows",
+            "the setup code is required",
+            "enter the code shown on the console",
         )),
     }
 }
@@ -197,8 +197,8 @@ fn already_set_up() -> SetupApiError {
     SetupApiError::new(
         StatusCode::GONE,
         "set_up",
-        "this node is set up already",
-        "sign on as administrator",
+        "this node is already set up",
+        "sign in as an administrator",
     )
 }
 
@@ -237,19 +237,19 @@ async fn submit_code(
         LoginResult::WrongCode => Err(SetupApiError::new(
             StatusCode::FORBIDDEN,
             "wrong_code",
-            "this is not the code",
-            "type the code that the console shows; capital letters do not matter",
+            "the setup code is incorrect",
+            "enter the code shown on the console; it is not case-sensitive",
         )),
         LoginResult::InUse => Err(SetupApiError::new(
             StatusCode::CONFLICT,
             "in_use",
-            "another browser is setting this node up",
-            "go on there, or restart the node: it then shows a new code",
+            "another browser is setting up this node",
+            "continue in that browser, or restart the node to get a new code",
         )),
         LoginResult::LockedOut(seconds) => Err(SetupApiError::new(
             StatusCode::TOO_MANY_REQUESTS,
             "wait",
-            "too many wrong codes",
+            "too many incorrect codes",
             &format!("wait {seconds} seconds, then try again"),
         )),
     }
@@ -299,7 +299,7 @@ async fn apply_answers(
         return Err(SetupApiError::new(
             StatusCode::CONFLICT,
             "in_use",
-            "set-up is running already",
+            "setup is already running",
             "",
         ));
     };
@@ -316,7 +316,7 @@ async fn apply_answers(
     });
     let task_failed = |_| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
-        SetupApiError::new(status, "broken", "set-up broke off", "see the log of the node")
+        SetupApiError::new(status, "broken", "setup was interrupted", "see the node's log")
     };
     task.await.map_err(task_failed)?
 }
@@ -353,7 +353,8 @@ async fn check_join_code(
 ) -> Result<Json<InviteCodeResponse>, SetupApiError> {
     authorise(&setup, &headers)?;
     let addresses = parse_invite_code(&request.code).map_err(|problem| {
-        let remedy = "compare it with what `posthouse cluster invite` printed, or copy it again";
+        let remedy =
+            "compare the code with the output of `posthouse cluster invite`, or copy it again";
         let mut refusal =
             SetupApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", &problem, remedy);
         refusal.field = Some("join".to_owned());
@@ -374,7 +375,7 @@ async fn join_cluster(
         return Err(SetupApiError::new(
             status,
             "closed",
-            "this page cannot join a cluster",
+            "this setup wizard cannot join a cluster",
             remedy,
         ));
     };
@@ -382,7 +383,7 @@ async fn join_cluster(
         return Err(SetupApiError::new(
             StatusCode::CONFLICT,
             "in_use",
-            "set-up is running already",
+            "setup is already running",
             "",
         ));
     };
@@ -405,7 +406,7 @@ fn apply_error(error: &ApplyError) -> SetupApiError {
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "invalid",
                 message,
-                "correct the answer",
+                "correct the value",
             );
             refusal.field = first.map(|problem| problem.field.clone());
             refusal
@@ -419,7 +420,7 @@ fn apply_error(error: &ApplyError) -> SetupApiError {
             StatusCode::INTERNAL_SERVER_ERROR,
             "storage",
             &error.to_string(),
-            "check the data folder and the log of the node",
+            "check the data directory and the node's log",
         ),
     }
 }

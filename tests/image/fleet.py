@@ -166,8 +166,8 @@ def join_by_hand(node, code):
     node.choose("Set up here")
     for question, answer in (
         ("Keyboard", ""), ("VLAN", ""), ("Address with prefix", f"{address(3)}/24"), ("Gateway", ""), ("DNS servers", ""),
-        ("Time zone", ""), ("Time servers", ""), ("What shall this node be", "2"), ("Code", code),
-        ("Host name", "n3.example.test"), ("Site", ""), ("Addresses", ""), ("Join like this", ""),
+        ("Time zone", ""), ("Time servers", ""), ("Setup type", "2"), ("Code", code),
+        ("Host name", "n3.example.test"), ("Site", ""), ("Addresses", ""), ("Join with these settings", ""),
     ):
         node.answer(question, answer)
     node.expect("This is node 3|This is node 2", 180)
@@ -387,21 +387,21 @@ def join_directory(image, work, facts, environment, tools):
         node.choose("Set up here")
         for question, answer in (
             ("Keyboard", ""), ("VLAN", ""), ("Address with prefix", ""), ("Gateway", ""), ("DNS servers", ""),
-            ("Time zone", ""), ("Time servers", ""), ("What shall this node be", "1"), ("Host name", facts["mail_host"]),
-            ("Mail domain", "example.test"), ("Login name", "admin"), ("Name of the first", ""), ("Password", PASSWORD),
-            ("The same again", PASSWORD), ("Active Directory", "y"), ("Directory domain", facts["dns_domain"]),
-            ("Controllers", ""), ("Join it", ""), ("Administrator of the directory", "Administrator"),
-            ("Its password", facts["admin_password"]),
+            ("Time zone", ""), ("Time servers", ""), ("Setup type", "1"), ("Host name", facts["mail_host"]),
+            ("Mail domain", "example.test"), ("Login name", "admin"), ("Display name of the first", ""), ("Password", PASSWORD),
+            ("Confirm password", PASSWORD), ("Active Directory", "y"), ("Directory domain", facts["dns_domain"]),
+            ("Domain controllers", ""), ("Join the Active Directory domain", ""), ("Active Directory administrator", "Administrator"),
+            ("Password of this account", facts["admin_password"]),
         ):
             node.answer(question, answer)
-        shown = node.expect(r"signed:(.*)Is that its fingerprint", 120).group(1)
+        shown = node.expect(r"trusted CA:(.*)Has the directory administrator", 120).group(1)
         node.screen("certificate")
         # that of the authority, or of the controller if it shows no other
         files = [facts["ca"], os.path.join(os.path.dirname(facts["ca"]), "dc1.pem")]
         known = [run("openssl", "x509", "-in", path, "-noout", "-fingerprint", "-sha256").decode().split("=")[1] for path in files]
         check(any(re.sub(r"\W", "", one) in re.sub(r"\W", "", shown) for one in known), f"none of {known} in {shown}")
         node.type("y")
-        node.answer("Set up like this", "y", 120)
+        node.answer("Set up with these settings", "y", 120)
         node.expect("is set up", 180)
         node.screen("joined")
         node.back()

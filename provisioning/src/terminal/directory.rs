@@ -7,7 +7,7 @@ use crate::{Answers, DirectoryAnswers, DirectoryJoinAnswers, Password};
 
 /// The message that is shown if the administrator skips the directory.
 const JOIN_LATER_HINT: &str =
-    "It can be joined later, on the page Membership or by `posthouse directory join`.";
+    "To join later, use Authentication › Active Directory join or `posthouse directory join`.";
 
 /// Asks whether to use a directory, and prompts for its details until they work or the
 /// administrator skips it.
@@ -16,14 +16,17 @@ pub(super) fn prompt_directory(
     host: &str,
     probe: DirectoryProbe<'_>,
 ) -> Result<Option<DirectoryAnswers>, SetupAbortedError> {
-    if !confirm(console, "Map accounts from an Active Directory?", false)? {
+    if !confirm(console, "Synchronise accounts from Active Directory?", false)? {
         return Ok(None);
     }
     let (mut domain, mut controllers) = (String::new(), String::new());
     loop {
-        domain =
-            prompt_with_default(console, "Directory domain, such as ad.example.test", &domain)?;
-        let text = "Controllers, separated by commas (empty: found by DNS)";
+        domain = prompt_with_default(
+            console,
+            "Active Directory domain, such as ad.example.test",
+            &domain,
+        )?;
+        let text = "Domain controllers, separated by commas (empty: discover in DNS)";
         controllers = prompt_with_default(console, text, &controllers)?;
         let mut directory = DirectoryAnswers {
             domain: domain.clone(),
@@ -47,15 +50,16 @@ fn prompt_credentials(
     directory: &mut DirectoryAnswers,
 ) -> Result<(), SetupAbortedError> {
     console.print_line(
-        "Joining makes an account for this cluster there: people sign on with their tickets.",
+        "Joining creates a machine account for this cluster, so users can sign in with Kerberos.",
     )?;
-    let joins = confirm(console, "Join it?", true)?;
+    let joins = confirm(console, "Join the Active Directory domain?", true)?;
     let (who, suggestion) = match joins {
-        true => ("Administrator of the directory, asked for once", "Administrator"),
-        false => ("Account that may read the directory", ""),
+        true => ("Active Directory administrator (used only once)", "Administrator"),
+        false => ("Account with read access to the directory", ""),
     };
     let name = prompt_with_default(console, who, suggestion)?;
-    let secret = console.prompt_secret("Its password:")?.ok_or(SetupAbortedError::EndOfInput)?;
+    let secret =
+        console.prompt_secret("Password of this account:")?.ok_or(SetupAbortedError::EndOfInput)?;
     let password = Password::new(secret);
     if joins {
         let join = DirectoryJoinAnswers { user: name, password, ..DirectoryJoinAnswers::default() };
@@ -77,7 +81,7 @@ fn probe_interactively(
     let mut answers =
         Answers { host: host.to_owned(), directory: Some(directory), ..Answers::default() };
     loop {
-        console.print_line("Looking at the directory ...")?;
+        console.print_line("Checking the directory ...")?;
         let Err(error) = probe(&answers) else { return Ok(answers.directory) };
         let Some(directory) = &mut answers.directory else { return Ok(None) };
         if let Some(certificate) = error.certificate.as_ref().filter(|_| directory.ca.is_empty()) {
@@ -92,7 +96,7 @@ fn probe_interactively(
         let Some(join) = directory.join.as_mut().filter(|join| taken && !join.replace) else {
             return Ok(None);
         };
-        if !confirm(console, "Take the account over?", false)? {
+        if !confirm(console, "Take over the existing account?", false)? {
             return Ok(None);
         }
         join.replace = true;
@@ -104,15 +108,13 @@ fn confirm_certificate(
     console: &mut dyn Console,
     certificate: &CertificateInfo,
 ) -> Result<bool, SetupAbortedError> {
-    console.print_line(
-        "The controller shows a certificate that no authority known here has signed:",
-    )?;
+    console.print_line("The domain controller's certificate is not signed by a trusted CA:")?;
     console.print_line(&format!("  {}", certificate.subject))?;
     // The fingerprint is split over two lines, because it is compared by eye.
     let pairs: Vec<&str> = certificate.fingerprint.split(':').collect();
     for half in pairs.chunks(16) {
         console.print_line(&format!("  {}", half.join(":")))?;
     }
-    let text = "Is that its fingerprint (SHA-256), as the directory's administrator has it?";
+    let text = "Has the directory administrator confirmed this SHA-256 fingerprint?";
     confirm(console, text, false)
 }

@@ -61,7 +61,7 @@ fn empty_input_accepts_default_and_invalid_input_prompts_again() {
     assert_eq!(answers.domain, "example.test");
     assert_eq!(answers.administrator.name, "boss");
     assert!(answers.problems().is_empty());
-    assert!(shown.contains("the two differ"), "{shown}");
+    assert!(shown.contains("the passwords do not match"), "{shown}");
     assert!(!shown.contains("long-enough-1"), "{shown}");
 }
 
@@ -88,7 +88,7 @@ fn join_prompts_until_code_is_valid() {
     assert_eq!(answers.host, "n2.example.test");
     assert_eq!(answers.links, ["10.1.0.2:4041", "[fd00::2]:4041"]);
     assert_eq!(answers.join.unwrap().expose(), code);
-    assert!(shown.contains("Joins through  192.0.2.1:4041"), "{shown}");
+    assert!(shown.contains("Join through   192.0.2.1:4041"), "{shown}");
     assert!(!shown.contains("Mail domain"), "{shown}");
     let again = shown.lines().filter(|line| line.starts_with("Code")).count();
     assert_eq!(again, 3, "{shown}");

@@ -80,7 +80,7 @@ async fn start_upload(
         return Err(SetupApiError::new(
             StatusCode::CONFLICT,
             "in_use",
-            "set-up is running already",
+            "setup is already running",
             "",
         ));
     };
@@ -136,12 +136,7 @@ async fn upload_chunk(
 
 fn unexpected_chunk() -> SetupApiError {
     let remedy = "choose the file again";
-    SetupApiError::new(
-        StatusCode::CONFLICT,
-        "begin_again",
-        "this is not the part that is expected",
-        remedy,
-    )
+    SetupApiError::new(StatusCode::CONFLICT, "begin_again", "the upload is out of sequence", remedy)
 }
 
 impl BackupUpload {
@@ -159,7 +154,7 @@ impl BackupUpload {
 
     async fn failure(&mut self) -> SetupApiError {
         match self.outcome().await {
-            Ok(_) => restore_error("there is more behind the end of the backup"),
+            Ok(_) => restore_error("there is unexpected data after the end of the backup"),
             Err(refusal) => refusal,
         }
     }

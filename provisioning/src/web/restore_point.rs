@@ -80,7 +80,7 @@ async fn start_restore(
         return Err(SetupApiError::new(
             StatusCode::CONFLICT,
             "in_use",
-            "set-up is running already",
+            "setup is already running",
             "",
         ));
     };

@@ -48,11 +48,11 @@ pub(super) fn require_restorer(setup: &WebSetup) -> Result<Arc<dyn Restorer>, Se
     setup.restorer.get().cloned().ok_or_else(|| {
         let remedy = "use `posthouse backup restore` in a terminal";
         let status = StatusCode::NOT_IMPLEMENTED;
-        SetupApiError::new(status, "closed", "this page cannot restore a backup", remedy)
+        SetupApiError::new(status, "closed", "this setup wizard cannot restore a backup", remedy)
     })
 }
 
 pub(super) fn restore_error(reason: &str) -> SetupApiError {
-    let remedy = "nothing was changed: the node is as it was";
+    let remedy = "nothing was changed on this node";
     SetupApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "restore", reason, remedy)
 }

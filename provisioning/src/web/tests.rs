@@ -309,7 +309,7 @@ async fn successful_join_closes_api_and_refused_join_can_be_retried() {
     let node = TestNode::new().await;
     let cookie = node.login().await;
     let closed = node.post("/join", &cookie, cluster_join_request()).await;
-    assert_eq!(closed.status(), StatusCode::NOT_IMPLEMENTED, "nobody opened the door");
+    assert_eq!(closed.status(), StatusCode::NOT_IMPLEMENTED, "no join handler is configured");
 
     let reason = "the invite was used already: make a new one";
     node.setup

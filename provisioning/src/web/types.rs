@@ -276,11 +276,14 @@ impl DoneResponse {
     pub(super) fn joined(answers: &Answers, outcome: &JoinOutcome) -> Self {
         let next = vec![
             format!(
-                "This is node {} of {}. Sign on with your account of the cluster.",
+                "This is node {} of {}. Sign in with your existing account.",
                 outcome.node, outcome.cluster
             ),
-            format!("Let clients and the MX records of the domain find {} too.", answers.host),
-            "Replace the certificate by one that your clients trust.".to_owned(),
+            format!(
+                "Add {} to the DNS records that clients use and to the domain's MX records.",
+                answers.host
+            ),
+            "Replace the TLS certificate with one that your clients trust.".to_owned(),
         ];
         let address = format!("https://{}/", answers.host);
         Self { done: true, address, joined: None, warnings: Vec::new(), next }
@@ -288,11 +291,11 @@ impl DoneResponse {
 
     pub(super) fn new(answers: &Answers, outcome: &SetupOutcome) -> Self {
         let mut next = vec![
-            format!("Add an MX record for {} that names {}.", answers.domain, answers.host),
-            "Replace the certificate by one that your clients trust.".to_owned(),
+            format!("Add an MX record for {} that points to {}.", answers.domain, answers.host),
+            "Replace the TLS certificate with one that your clients trust.".to_owned(),
         ];
         if answers.directory.as_ref().is_some_and(|directory| directory.join.is_none()) {
-            next.push("Upload a keytab so that Kerberos tickets sign users on.".to_owned());
+            next.push("Upload a keytab so that users can sign in with Kerberos.".to_owned());
         }
         let address = format!("https://{}/", answers.host);
         let (joined, warnings) = (outcome.joined.clone(), outcome.warnings.clone());

@@ -109,7 +109,7 @@ fn busy_ports_do_not_block_other_services_and_are_bound_later() {
     let readiness_text = readiness(&node);
     assert!(readiness_text.starts_with("not ready\n"), "{readiness_text}");
     for (name, address) in wanted {
-        let holder = format!("(process {}) listens there", std::process::id());
+        let holder = format!("(process {})", std::process::id());
         let line = format!("{name} does not listen on {address}: ");
         assert!(
             readiness_text.lines().any(|readiness_text| readiness_text.starts_with(&line)
@@ -300,7 +300,7 @@ fn passwords_and_control_characters_do_not_reach_the_log() {
     let generated = made["password"].as_str().unwrap().to_owned();
     let log = node.log();
     assert!(
-        log.contains("sign-on failed") || log.contains("wrong"),
+        log.contains("login failed") || log.contains("wrong"),
         "the failures are logged: {log}"
     );
     for secret in [CANARY, PASSWORD, &generated] {

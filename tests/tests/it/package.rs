@@ -80,7 +80,7 @@ fn mail_survives_package_upgrade_removal_and_purge() {
     debian.shell("chmod 600 /root/answers.toml && systemctl stop posthouse").unwrap();
     let output = debian.shell("posthouse setup --answers /root/answers.toml").unwrap();
     assert!(
-        output.contains("listens there") && output.contains("systemctl start posthouse"),
+        output.contains("the port is in use by") && output.contains("systemctl start posthouse"),
         "{output}"
     );
     assert_eq!(debian.shell(&format!("find {DATA} ! -user posthouse")).unwrap(), "");
@@ -90,7 +90,9 @@ fn mail_survives_package_upgrade_removal_and_purge() {
     assert_eq!(inbox_ids(&debian), [""; 0]);
     let status = debian.shell("posthouse status --json").unwrap();
     assert!(
-        status.contains("smtp does not listen on [::]:25: a program of the user root"),
+        status.contains(
+            "smtp does not listen on [::]:25: the port is in use by a process of user root"
+        ),
         "{status}"
     );
     debian.shell("systemctl stop other").unwrap();
