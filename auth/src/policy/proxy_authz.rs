@@ -242,7 +242,7 @@ async fn audit_proxy_login(
     origin: &LoginOrigin,
 ) -> Result<(), AuthError> {
     let (by, address) = (origin.service.title(), origin.address);
-    let text = format!("acted as {} using {mechanism} ({by}) from {address}", escaped(target));
+    let text = format!("acts as {} by {mechanism} ({by}) from {address}", escaped(target));
     let written = ctx.directory.change(Actor::Account(service), Change::Audit(text));
     let down =
         |cause: String| AuthError::DirectoryDown(format!("cannot write to the audit log: {cause}"));
