@@ -31,13 +31,13 @@ pub const CLOCK_SKEW_ALLOWANCE: Duration = Duration::from_secs(2 * 24 * 3600);
 #[derive(Debug, thiserror::Error)]
 pub enum CaError {
     /// The bytes were not produced by [`CertificateAuthority::to_bytes`] or [`NodeKey::to_bytes`].
-    #[error("these bytes hold no key or authority of this program: {0}")]
+    #[error("invalid key or CA data: {0}")]
     Unreadable(&'static str),
     /// The public key has an unsupported format or algorithm.
     #[error("the public key is not an Ed25519 key")]
     PublicKey,
     /// Generating a key or certificate failed.
-    #[error("a certificate could not be made: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Failed(String),
 }
 
@@ -86,10 +86,12 @@ impl CertificateAuthority {
     /// Parses the output of [`Self::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, CaError> {
         let unreadable = CaError::Unreadable;
-        let rest = bytes.strip_prefix(MAGIC).ok_or(unreadable("not an authority"))?;
-        let (length, rest) = rest.split_first_chunk::<4>().ok_or(unreadable("cut off"))?;
+        let rest = bytes.strip_prefix(MAGIC).ok_or(unreadable("not a CA"))?;
+        let (length, rest) =
+            rest.split_first_chunk::<4>().ok_or(unreadable("the data is truncated"))?;
         let length = u32::from_be_bytes(*length) as usize;
-        let (key, certificate) = rest.split_at_checked(length).ok_or(unreadable("cut off"))?;
+        let (key, certificate) =
+            rest.split_at_checked(length).ok_or(unreadable("the data is truncated"))?;
         let authority =
             Self { key: Zeroizing::new(key.to_vec()), certificate: certificate.to_vec() };
         authority.check_key_matches()?;
@@ -102,7 +104,7 @@ impl CertificateAuthority {
         let key = key::parse_key_pair(&self.key)?.subject_public_key_info();
         match certificate::public_key(&self.certificate) {
             Some(certified) if certified == key => Ok(()),
-            _ => Err(CaError::Unreadable("key and certificate differ")),
+            _ => Err(CaError::Unreadable("the key does not match the certificate")),
         }
     }
 

@@ -178,6 +178,6 @@ impl Environment {
         let (sender, result) = oneshot::channel();
         // The caller may have been cancelled in the meantime.
         self.spawner.blocking(Box::new(move || drop(sender.send(work()))));
-        result.await.map_err(|_| "the work did not come to its end".to_owned())
+        result.await.map_err(|_| "the background task did not complete".to_owned())
     }
 }

@@ -12,7 +12,7 @@ pub enum OpenError {
     #[error("the log is damaged: {0}")]
     Damaged(String),
     /// Another process has locked the directory.
-    #[error("the folder {0} is in use by another process")]
+    #[error("the directory {0} is in use by another process")]
     InUse(PathBuf),
     /// A file could not be read or written.
     #[error("storage failed: {0}")]
@@ -26,6 +26,6 @@ pub enum OpenError {
     #[error(transparent)]
     Machine(#[from] MachineError),
     /// Raft failed to start.
-    #[error("the group does not start: {0}")]
+    #[error("cannot start the Raft group: {0}")]
     Group(String),
 }

@@ -72,14 +72,14 @@ pub struct GroupSpec {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// This node is not the leader. The command was not accepted; retry on the leader.
-    #[error("this node does not lead the group")]
+    #[error("this node is not the leader of the group")]
     NotLeader {
         /// The leader, if known.
         leader: Option<crate::NodeId>,
     },
     /// No quorum responded in time. The command may still take effect, so retry with the same
     /// request id.
-    #[error("the group has no majority at the moment")]
+    #[error("the group currently has no quorum")]
     Unavailable,
     /// A write failed on this node, or the remote leader cannot write. Nothing is acknowledged there until the fault is repaired.
     #[error("storage failed: {0}")]

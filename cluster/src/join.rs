@@ -80,34 +80,39 @@ impl std::fmt::Debug for Admission {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum JoinRefusal {
     /// Another node has used the invite.
-    #[error("this code has been used already: make a new one with `posthouse cluster invite`")]
+    #[error(
+        "this invite code has already been used: create a new one with `posthouse cluster invite`"
+    )]
     Used,
     /// The invite has expired.
-    #[error("this code has expired: make a new one with `posthouse cluster invite`")]
+    #[error("this invite code has expired: create a new one with `posthouse cluster invite`")]
     Expired,
     /// An administrator has revoked the invite.
-    #[error("this code was revoked: make a new one with `posthouse cluster invite`")]
+    #[error("this invite code was revoked: create a new one with `posthouse cluster invite`")]
     Revoked,
     /// The invite does not exist.
     #[error(
-        "the cluster knows no such code: it was deleted, or it is of an older state of the cluster; make a new one with `posthouse cluster invite`"
+        "the cluster does not recognise this invite code: it was deleted, or it belongs to an \
+         earlier state of the cluster; create a new one with `posthouse cluster invite`"
     )]
     Unknown,
     /// The secret is wrong, or the connection between the two nodes is intercepted.
     #[error(
-        "the proof of the code's secret is wrong: the code was changed, or something between the two nodes opens their connection"
+        "the invite code failed verification: the code was altered, or the TLS connection \
+         between the two nodes is being intercepted"
     )]
     BadProof,
     /// The new node's release is too old.
     #[error(
-        "the cluster works at level {needs}, which this program does not know: install a newer one"
+        "the cluster runs at feature level {needs}, which this version of Posthouse does not \
+         support: install a newer version"
     )]
     Level {
         /// The feature level that the node must support.
         needs: u32,
     },
     /// The request is invalid. The string names the offending part.
-    #[error("the cluster does not accept what this node says about itself: {0}")]
+    #[error("the cluster rejected this node's join request as invalid: {0}")]
     Invalid(String),
     /// A temporary failure, which the string describes. The request can be retried.
     #[error("the cluster cannot admit a node at the moment: {0}")]
@@ -115,13 +120,16 @@ pub enum JoinRefusal {
     /// An administrator must approve the node, after which the same code works. The string is the
     /// fingerprint that both sides display.
     #[error(
-        "an administrator has to let this node in, with `posthouse cluster admit` or on the page Cluster, if the fingerprint there is {0}; then the same code works"
+        "an administrator must approve this node with `posthouse cluster admit` or in the admin \
+         console (System > Cluster), after checking that the fingerprint shown there is {0}; the \
+         same invite code then works"
     )]
     Unconfirmed(String),
     /// Another node has already presented the code and awaits approval. The string identifies that
     /// node.
     #[error(
-        "{0} knocked with this code before: if that is no node of yours, somebody else has the code, so revoke it and make a new one"
+        "{0} has already requested to join with this invite code: if that is not one of your \
+         nodes, the code has leaked, so revoke it and create a new one"
     )]
     Claimed(String),
 }

@@ -104,7 +104,7 @@ pub enum LinkConfigError {
     #[error("{0}")]
     Certificate(String),
     /// The listening socket is unusable.
-    #[error("the port for other nodes cannot be used: {0}")]
+    #[error("cannot use the cluster port: {0}")]
     Io(#[from] std::io::Error),
 }
 
@@ -278,7 +278,7 @@ impl Links {
         for peer in peers.values() {
             peer.stop();
         }
-        self.inner.registry.abort_all("this node stops");
+        self.inner.registry.abort_all("this node is stopping");
         let listening = std::mem::take(&mut *self.inner.listening.lock());
         for free in listening {
             let _ = free.await;
@@ -386,7 +386,7 @@ impl Network for Links {
                 Some(peer) => {
                     peer.channel(service.class()).request(&env, service, request, timeout).await
                 }
-                None => Err(LinkError::Unreachable(to, "it is not a node of the cluster".into())),
+                None => Err(LinkError::Unreachable(to, "it is not a member of the cluster".into())),
             }
         })
     }

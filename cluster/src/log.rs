@@ -40,7 +40,7 @@ pub(crate) enum LogError {
     #[error("record of {0} bytes is too large for the log")]
     TooLarge(usize),
     /// The entries are not contiguous with the log.
-    #[error("entry {got} does not follow: the next is {next}")]
+    #[error("entry {got} is out of sequence: expected {next}")]
     Gap {
         /// The index of the offered entry.
         got: u64,

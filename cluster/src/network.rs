@@ -79,10 +79,10 @@ pub enum LinkError {
     #[error("{0} cannot be reached: {1}")]
     Unreachable(NodeId, String),
     /// The request timed out or the connection broke. The request may have taken effect.
-    #[error("no answer from {0}: {1}")]
+    #[error("no response from {0}: {1}")]
     Lost(NodeId, String),
     /// The peer refused the request for this reason.
-    #[error("{0} refused: {1}")]
+    #[error("{0} rejected the request: {1}")]
     Refused(NodeId, String),
 }
 

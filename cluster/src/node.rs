@@ -177,7 +177,7 @@ async fn open_log(
     };
     let storage = |reason: String| OpenError::Storage(reason);
     env.spawner.worker("log-open", Box::pin(open)).map_err(|error| storage(error.to_string()))?;
-    opened.await.map_err(|_| storage("opening the log was given up".into()))?
+    opened.await.map_err(|_| storage("opening the log was aborted".into()))?
 }
 
 /// Spawns a task that checks the free disk space until the log is dropped.

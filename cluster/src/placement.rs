@@ -170,9 +170,9 @@ impl ClusterView {
     fn describe_problem(&self, id: NodeId) -> String {
         match self.node(id) {
             None => format!("{id} was removed"),
-            Some(node) if node.draining => format!("{id} is being emptied"),
+            Some(node) if node.draining => format!("{id} is draining"),
             Some(node) if !node.reachable => {
-                format!("{id} has not answered for {} s", node.since.as_secs())
+                format!("{id} has not responded for {} s", node.since.as_secs())
             }
             Some(_) => String::new(),
         }
@@ -206,16 +206,16 @@ pub struct PlannedAction {
 impl std::fmt::Display for PlannedAction {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.change {
-            PlacementChange::Domain(step) => write!(f, "directory: {step}")?,
+            PlacementChange::Domain(step) => write!(f, "configuration database: {step}")?,
             PlacementChange::Store { store, home, replicas } => {
                 write!(
                     f,
-                    "store {}: replicas on {}, home on {home}",
+                    "store {}: replicas on {}, home is {home}",
                     store.0,
                     format_nodes(replicas)
                 )?;
             }
-            PlacementChange::RemoveStore(store) => write!(f, "store {}: forgotten", store.0)?,
+            PlacementChange::RemoveStore(store) => write!(f, "store {}: removed", store.0)?,
         }
         write!(f, " ({})", self.reason)
     }

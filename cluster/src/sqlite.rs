@@ -146,7 +146,7 @@ impl Database {
     /// The job reads through its own connection, which keeps seeing the content as of this call.
     pub fn snapshot(&mut self, to: &Path) -> Result<SnapshotJob, MachineError> {
         if to.exists() {
-            return Err(MachineError::Storage(format!("{} exists already", file_name(to))));
+            return Err(MachineError::Storage(format!("{} already exists", file_name(to))));
         }
         let (file, to) = (self.file.clone(), to.to_owned());
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
@@ -175,7 +175,10 @@ impl Database {
         let check_result: String =
             source.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
         if check_result != "ok" {
-            return Err(MachineError::Corrupt(format!("copy {}: {check_result}", file_name(from))));
+            return Err(MachineError::Corrupt(format!(
+                "snapshot {}: {check_result}",
+                file_name(from)
+            )));
         }
         migrate(&mut source, &self.migrations)?;
         self.connection.flush_prepared_statement_cache();
@@ -219,7 +222,9 @@ fn migrate(connection: &mut Connection, migrations: &[Migration]) -> Result<(), 
             return Ok(());
         }
         return Err(MachineError::Corrupt(format!(
-            "database has {done} schema steps, of which {needed} must be known; this program knows {known}: it was written by a newer one"
+            "the database was written by a newer version of Posthouse: it has schema version \
+             {done} and requires support for version {needed}, but this version supports only \
+             {known}"
         )));
     }
     let transaction = connection.transaction()?;

@@ -26,11 +26,11 @@ pub(crate) enum PeerVerifyError {
     Certificate(#[from] NodeCertError),
     #[error("{0} was removed from the cluster")]
     Removed(NodeId),
-    #[error("{0} is not known here (yet)")]
+    #[error("{0} is not yet known to this node")]
     UnknownNode(NodeId),
-    #[error("its key is not the one that the directory has for {0}")]
+    #[error("its key does not match the key registered for {0}")]
     KeyMismatch(NodeId),
-    #[error("it is {0}")]
+    #[error("it identifies as {0}")]
     UnexpectedNode(NodeId),
 }
 
@@ -85,15 +85,20 @@ pub(crate) fn describe_error(error: &io::Error) -> String {
     let text = match received_alert(error) {
         Some(AlertDescription::CertificateRevoked) => "this node was removed from the cluster",
         Some(AlertDescription::CertificateExpired) => {
-            "it takes this node's certificate for expired or not valid yet: the certificate must be renewed, or the clock of one of the two is wrong"
+            "it rejects this node's certificate as expired or not yet valid: the certificate \
+             must be renewed, or one of the two clocks is wrong"
         }
         Some(AlertDescription::AccessDenied) => {
-            "it does not know this node's number or key (yet): its copy of the directory may be older"
+            "it does not yet know this node's ID or key: its replica of the configuration \
+             database may be out of date"
         }
         Some(AlertDescription::UnknownCA) => {
-            "it does not trust the authority of this node's certificate: if this node was away while the authority was replaced, let it in again (posthouse join --again CODE)"
+            "it does not trust the CA that issued this node's certificate: if this node was \
+             offline during a CA rotation, rejoin it (posthouse join --again CODE)"
         }
-        Some(AlertDescription::NoApplicationProtocol) => "its program speaks another protocol",
+        Some(AlertDescription::NoApplicationProtocol) => {
+            "its version of Posthouse uses a different protocol"
+        }
         _ => return error.to_string(),
     };
     text.into()

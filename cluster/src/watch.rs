@@ -27,7 +27,7 @@ struct Shared<T> {
 
 /// All senders have been dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("nobody will send anything any more")]
+#[error("the sender was dropped")]
 pub struct ClosedError;
 
 /// The sending half. Cheap to clone.

@@ -54,7 +54,7 @@ async function joinDoor(page) {
   await page.getByText("Enter the invitation code.").waitFor();
   const code = page.getByRole("textbox", { name: "Invitation code" });
   await code.fill(ALTERED_CODE);
-  await page.getByText(/look at group 2/i).waitFor();
+  await page.getByText(/check group 2/i).waitFor();
   await next(page);
   await page.getByText("The invitation code has not been verified").waitFor();
   await code.fill(CODE_OF_NOBODY.toLowerCase());

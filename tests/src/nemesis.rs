@@ -343,7 +343,7 @@ impl Nemesis<'_> {
         let log = self.cluster.node(node).log();
         let mut text = format!("disk of node {node} full");
         // Like a failed sync, a failed database write lasts until the process is restarted.
-        if log.get(before..).is_some_and(|new| new.contains("applies nothing more")) {
+        if log.get(before..).is_some_and(|new| new.contains("no longer applies entries")) {
             self.ensure_killed(node)?;
             self.start(node)?;
             self.sleep_between(100, 400);

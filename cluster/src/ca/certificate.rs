@@ -75,13 +75,13 @@ fn base_params(now: Timestamp, validity: Duration) -> Result<CertificateParams, 
     params.distinguished_name = rcgen::DistinguishedName::new();
     let date = |seconds: u64| {
         OffsetDateTime::from_unix_timestamp(i64::try_from(seconds).unwrap_or(i64::MAX))
-            .map_err(|_| CaError::Failed("the clock shows an impossible date".into()))
+            .map_err(|_| CaError::Failed("the system clock is out of range".into()))
     };
     params.not_before = date(now.seconds().saturating_sub(CLOCK_SKEW_ALLOWANCE.as_secs()))?;
     params.not_after = date(now.seconds().saturating_add(validity.as_secs()))?;
     let mut serial = [0; 16];
     ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut serial)
-        .map_err(|_| CaError::Failed("no randomness".into()))?;
+        .map_err(|_| CaError::Failed("the random number generator failed".into()))?;
     if let Some(first) = serial.first_mut() {
         *first &= 0x7f;
     }

@@ -22,17 +22,20 @@ pub(crate) struct NodeIdentity {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NodeCertError {
     #[error(
-        "its certificate is not of an authority that this node trusts: if one of the two was away while the authority was replaced, let that one in again (posthouse join --again CODE)"
+        "its certificate was not issued by a CA that this node trusts: if one of the two nodes \
+         was offline during a CA rotation, rejoin that node (posthouse join --again CODE)"
     )]
     UnknownIssuer,
-    #[error("its certificate names no node")]
+    #[error("its certificate contains no node ID")]
     NoNodeId,
     #[error(
-        "its certificate expired {days} days ago by the clock of this node: it must be renewed, or one of the two clocks is wrong"
+        "its certificate expired {days} days ago according to this node's clock: the certificate \
+         must be renewed, or one of the two clocks is wrong"
     )]
     Expired { days: u64 },
     #[error(
-        "its certificate becomes valid in {days} days by the clock of this node: one of the two clocks is wrong"
+        "its certificate becomes valid in {days} days according to this node's clock: one of the \
+         two clocks is wrong"
     )]
     NotYetValid { days: u64 },
 }

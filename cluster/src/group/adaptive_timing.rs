@@ -54,7 +54,7 @@ async fn maintenance_loop(weak: Weak<GroupInner>) {
             && let Err(reason) = group.change_timing(timing).await
         {
             let group = &group.inner.spec.name;
-            tracing::warn!(target: "warning", group, reason, "timings could not be changed");
+            tracing::warn!(target: "warning", group, reason, "cannot change the Raft timeouts");
         }
         before = next;
         group.finish_joint_change(joint.as_ref()).await;
@@ -92,12 +92,14 @@ impl Group {
                 && let Err(error) = self.transfer_leadership(to).await
             {
                 let group = &inner.spec.name;
-                tracing::info!(target: "operation", group, %error, "not handed over");
+                tracing::info!(target: "operation", group, %error, "leadership transfer failed");
             }
         }
         self.restart(timing, None).await?;
         let name = &inner.spec.name;
-        tracing::info!(target: "operation", group = name, ?timing, "timings changed");
+        tracing::info!(target: "operation", group = name, heartbeat = ?timing.heartbeat,
+            election_min = ?timing.election.0, election_max = ?timing.election.1,
+            "Raft timeouts changed");
         Ok(())
     }
 
@@ -137,7 +139,8 @@ pub(crate) async fn unpin_log(group: &Group) {
         return;
     }
     let name = &group.inner.spec.name;
-    tracing::info!(target: "operation", group = name, "the log is held up by a member that is behind");
+    tracing::info!(target: "operation", group = name,
+        "log compaction is blocked by a lagging member");
     let done = if voters.len() > 1 {
         let Some(to) = group.most_caught_up(&voters) else { return };
         group.transfer_leadership(to).await.map_err(|error| error.to_string())
@@ -150,6 +153,6 @@ pub(crate) async fn unpin_log(group: &Group) {
         }
     };
     if let Err(reason) = done {
-        tracing::warn!(target: "warning", group = name, reason, "the log is still held up");
+        tracing::warn!(target: "warning", group = name, reason, "log compaction is still blocked");
     }
 }

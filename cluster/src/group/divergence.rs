@@ -106,6 +106,6 @@ mod tests {
     fn the_divergence_code_is_the_one_that_earlier_releases_send() {
         let refused = |code: &str| LinkError::Refused(NodeId(2), code.into());
         assert!(is_diverged(&refused("this member has another history of the group")));
-        assert!(!is_diverged(&refused("group 1 does not run on node 2")));
+        assert!(!is_diverged(&refused("group 1 is not running on node 2")));
     }
 }

@@ -69,7 +69,8 @@ async fn campaign_in_turn(group: &Group, dead: NodeId) {
         }
         if inner.leader_heard_ms.load(Ordering::Relaxed) == heard {
             let name = &inner.spec.name;
-            tracing::info!(target: "operation", group = name, leader = %dead, "the process of the leader has ended: standing for election");
+            tracing::info!(target: "operation", group = name, leader = %dead,
+                "the leader's process has exited; starting an election");
             // An error means that the group is stopping.
             let _ = raft.trigger().elect(true).await;
             return;

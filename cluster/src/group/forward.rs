@@ -52,10 +52,10 @@ fn decode_request(bytes: &Bytes) -> Result<(u8, GroupId, Bytes), String> {
         bytes.first_chunk::<2>(),
         bytes.get(2..HEADER_LEN).and_then(|b| <[u8; 8]>::try_from(b).ok()),
     ) else {
-        return Err("the question is cut short".into());
+        return Err("the request is truncated".into());
     };
     if *version != VERSION {
-        return Err(format!("version {version} of the question is not known here"));
+        return Err(format!("unsupported request version {version}"));
     }
     Ok((*kind, GroupId(u64::from_le_bytes(group)), bytes.slice(HEADER_LEN..)))
 }
@@ -136,7 +136,7 @@ impl RequestHandler for GroupService {
                     Ok(encode_response(Err(ProposeError::Stopping)))
                 }
                 TAKE_OVER => Ok(encode_response(Ok((0, Bytes::new())))),
-                kind => Err(format!("questions of kind {kind} are not known here")),
+                kind => Err(format!("unsupported request type {kind}")),
             }
         })
     }

@@ -16,30 +16,30 @@ use crate::{NodeId, raft::Types};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     /// This node is not the leader. Retry on the leader.
-    #[error("this node does not lead the group")]
+    #[error("this node is not the leader of the group")]
     NotLeader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
     /// Another change is in progress. Retry later.
-    #[error("another change of the members is under way")]
+    #[error("another membership change is in progress")]
     InProgress,
     /// No quorum responded in time, so the change may still take effect. Check the membership and
     /// retry.
-    #[error("the group has no majority at the moment")]
+    #[error("the group currently has no quorum")]
     Unavailable,
     /// The node is not a member of the group. It must be added as a learner first.
-    #[error("{0} is no member of the group")]
+    #[error("{0} is not a member of the group")]
     NotMember(NodeId),
     /// The node is not a voter, and only voters can lead.
-    #[error("{0} is no voter of the group")]
+    #[error("{0} is not a voter in the group")]
     NotVoter(NodeId),
     /// The change would leave the group without a voter.
     #[error("a group needs at least one voter")]
     LastVoter,
     /// The target did not become leader in time. Any voter, including this node, may now be the
     /// leader or become it.
-    #[error("{0} did not take over the leadership in time")]
+    #[error("the leadership transfer to {0} timed out")]
     TransferFailed(NodeId),
     /// The disk of this node failed or is full.
     #[error("storage failed: {0}")]
@@ -56,7 +56,9 @@ impl From<ProposeError> for MembershipError {
             ProposeError::Unavailable => Self::Unavailable,
             ProposeError::Storage(reason) => Self::Storage(reason),
             ProposeError::DiskFull => Self::Storage(super::DISK_FULL.into()),
-            ProposeError::TooLarge(size) => Self::Storage(format!("{size} bytes are too large")),
+            ProposeError::TooLarge(size) => {
+                Self::Storage(format!("command of {size} bytes is too large"))
+            }
             ProposeError::Stopping => Self::Stopping,
         }
     }
@@ -144,10 +146,12 @@ impl Group {
         let group = &self.inner.spec.name;
         match self.change_membership(ChangeMembers::ReplaceAllVoters(change.1)).await {
             Ok(()) => {
-                tracing::info!(target: "operation", group, "a change of the voters was brought to its end");
+                tracing::info!(target: "operation", group,
+                    "completed an interrupted membership change");
             }
             Err(error) => {
-                tracing::warn!(target: "warning", group, %error, "a change of the voters is still half way");
+                tracing::warn!(target: "warning", group, %error,
+                    "a membership change is still incomplete");
             }
         }
     }

@@ -59,6 +59,8 @@ impl WeakGroupRegistry {
     /// Returns the group with this id, or the reason why it is unavailable.
     pub(crate) fn get(&self, id: GroupId) -> Result<Group, String> {
         let registry = self.0.upgrade().ok_or("the node is stopping")?;
-        registry.get(id).ok_or_else(|| format!("group {} does not run on {}", id.0, registry.node))
+        registry
+            .get(id)
+            .ok_or_else(|| format!("group {} is not running on {}", id.0, registry.node))
     }
 }

@@ -51,7 +51,8 @@ async fn handle_raft_request(
     message: RaftRequest,
 ) -> Result<Bytes, String> {
     let raft = group.inner.raft();
-    let failed = |error: &dyn std::fmt::Display| format!("the group cannot answer: {error}");
+    let failed =
+        |error: &dyn std::fmt::Display| format!("the group cannot handle the request: {error}");
     match message {
         RaftRequest::Append(mut request) => {
             check_sender(from, &request.vote)?;
@@ -113,7 +114,9 @@ async fn wait_for_lease_expiry(group: &Group, request: &VoteRequest<Types>) {
 fn check_sender(from: NodeId, vote: &Vote) -> Result<(), String> {
     match vote.leader_id.node_id == from.0 {
         true => Ok(()),
-        false => Err(format!("{from} speaks for node {}", vote.leader_id.node_id)),
+        false => {
+            Err(format!("{from} sent a request in the name of node {}", vote.leader_id.node_id))
+        }
     }
 }
 
@@ -130,14 +133,14 @@ fn check_candidate(
     let last = raft.data_metrics().borrow_watched().last_log;
     let known = members.voter_ids().any(|voter| voter == from.0);
     if !known && last.is_some() && request.last_log_id <= last {
-        return Err(format!("{from} is no voter of the group"));
+        return Err(format!("{from} is not a voter in the group"));
     }
     // This node refuses to vote for one lease period after it starts, because it may have granted a
     // lease before the restart and leases are not stored on disk.
     let (inner, now) = (&group.inner, group.inner.env.clock.monotonic());
     let (lease, started) = (inner.timing.read().lease(), *inner.started.read());
     if !request.leadership_transfer && now.saturating_sub(started) < lease {
-        return Err("the group has just started here and does not vote yet".into());
+        return Err("the group has just started on this node and does not vote yet".into());
     }
     Ok(())
 }

@@ -308,10 +308,10 @@ async fn non_member_is_refused_and_cannot_raise_term() {
     let mut transfer = VoteRequest::new(vote(7), old);
     transfer.leadership_transfer = true;
     let requests = [
-        (RaftRequest::Vote(VoteRequest::new(vote(7), old)), "is no voter"),
-        (RaftRequest::PreVote(VoteRequest::new(vote(7), old)), "is no voter"),
-        (RaftRequest::Vote(transfer), "is no voter"),
-        (RaftRequest::Vote(VoteRequest::new(vote(2), old)), "speaks for node 2"),
+        (RaftRequest::Vote(VoteRequest::new(vote(7), old)), "is not a voter"),
+        (RaftRequest::PreVote(VoteRequest::new(vote(7), old)), "is not a voter"),
+        (RaftRequest::Vote(transfer), "is not a voter"),
+        (RaftRequest::Vote(VoteRequest::new(vote(2), old)), "in the name of node 2"),
     ];
     for (request, reason) in requests {
         let bytes = request.encode(GROUP).unwrap();
@@ -324,7 +324,7 @@ async fn non_member_is_refused_and_cannot_raise_term() {
         let other = RaftRequest::decode(bytes).unwrap().1.encode(GroupId(55)).unwrap();
         let response = non_member.request(NodeId(2), Service::RAFT, other, TEST_TIMEOUT).await;
         assert!(
-            matches!(&response, Err(LinkError::Refused(_, text)) if text.contains("does not run")),
+            matches!(&response, Err(LinkError::Refused(_, text)) if text.contains("is not running")),
             "{response:?}"
         );
     }

@@ -43,7 +43,8 @@ pub async fn request_join(
             Err(error) if error.is_final() => return Err(error),
             Err(JoinError::Unreachable(reason)) => unreachable.push(format!("{address}: {reason}")),
             Err(error) => {
-                tracing::warn!(target: "operation", ?address, why = ?error.to_string(), "not admitted");
+                tracing::warn!(target: "operation", ?address, why = ?error.to_string(),
+                    "join request failed");
                 if worst.as_ref().is_none_or(|worst| worst.priority() < error.priority()) {
                     worst = Some(error);
                 }
@@ -63,13 +64,15 @@ async fn request_join_at(
     let connected = tokio::select! {
         connected = connect(env, code, address) => connected?,
         () = env.clock.sleep(CONNECT_TIMEOUT) => {
-            return Err(JoinError::Unreachable(format!("no answer within {CONNECT_TIMEOUT:?}")));
+            let reason = format!("connection timed out after {CONNECT_TIMEOUT:?}");
+            return Err(JoinError::Unreachable(reason));
         }
     };
     let admission = tokio::select! {
         response = exchange(connected, code, request, key, address) => response?,
         () = env.clock.sleep(RESPONSE_TIMEOUT) => {
-            return Err(JoinError::Unreachable(format!("no decision within {RESPONSE_TIMEOUT:?}")));
+            let reason = format!("no response to the join request within {RESPONSE_TIMEOUT:?}");
+            return Err(JoinError::Unreachable(reason));
         }
     };
     validate_admission(env, code, key, &admission)
@@ -98,7 +101,7 @@ async fn connect(
     })?;
     // Without ALPN, the server may be something other than a node.
     if stream.get_ref().1.alpn_protocol() != Some(tls::ALPN_JOIN) {
-        return Err(JoinError::Protocol(address.into(), "no protocol was agreed".into()));
+        return Err(JoinError::Protocol(address.into(), "protocol negotiation failed".into()));
     }
     Ok(stream)
 }
@@ -132,7 +135,7 @@ pub(super) fn validate_admission(
     admission: &Admission,
 ) -> Result<(), &'static str> {
     if !admission.authorities.iter().any(|authority| code.matches_ca(authority)) {
-        return Err("the authority of the code is not among those that count");
+        return Err("the CA in the invite code is not among the cluster's trusted CAs");
     }
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(admission.authorities.iter().map(|der| der.clone().into()));
@@ -143,6 +146,6 @@ pub(super) fn validate_admission(
         {
             Ok(())
         }
-        _ => Err("the certificate is not one for this node"),
+        _ => Err("the certificate was not issued for this node"),
     }
 }

@@ -38,9 +38,9 @@ pub(crate) type JoinResponse = Result<Admission, JoinRefusal>;
 /// An error from encoding or decoding a join message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum MessageError {
-    #[error("version {0} of joining; this program knows {VERSION}")]
+    #[error("unsupported join protocol version {0}; this node supports version {VERSION}")]
     Version(u8),
-    #[error("a message that cannot be read")]
+    #[error("malformed message")]
     Unreadable,
 }
 
@@ -62,12 +62,12 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, MessageErro
 pub(crate) fn validate_request(request: &JoinRequest) -> Result<(), &'static str> {
     let text = |text: &str| text.len() <= MAX_TEXT_LEN && !text.chars().any(char::is_control);
     let checks = [
-        (text(&request.host) && !request.host.is_empty(), "its host name"),
-        (request.site.as_deref().is_none_or(text), "its site"),
-        (text(&request.version), "its version"),
-        (request.addresses.len() <= MAX_ADDRESSES, "the number of its addresses"),
-        (request.addresses.iter().all(|address| text(address)), "its addresses"),
-        (request.public_key.len() <= MAX_KEY_LEN, "its key"),
+        (text(&request.host) && !request.host.is_empty(), "invalid host name"),
+        (request.site.as_deref().is_none_or(text), "invalid site"),
+        (text(&request.version), "invalid version"),
+        (request.addresses.len() <= MAX_ADDRESSES, "too many addresses"),
+        (request.addresses.iter().all(|address| text(address)), "invalid address"),
+        (request.public_key.len() <= MAX_KEY_LEN, "invalid key"),
     ];
     checks.iter().find(|(good, _)| !good).map_or(Ok(()), |(_, what)| Err(*what))
 }

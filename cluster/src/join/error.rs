@@ -7,12 +7,15 @@ use super::JoinRefusal;
 pub enum JoinError {
     /// None of the addresses in the code responds.
     #[error(
-        "no member of the cluster can be reached ({0}): check that this machine reaches the port for nodes (4041) of a member"
+        "no cluster member is reachable ({0}): check that this machine can connect to the \
+         cluster port (4041) of a member"
     )]
     Unreachable(String),
     /// The server does not belong to the cluster that issued the code.
     #[error(
-        "what answers at {0} is not the cluster that made the code, so nothing was told to it: its authority was renewed since (make a new code), or another cluster has the address now, or somebody stands in between"
+        "the server at {0} is not the cluster that issued the invite code, so no data was sent \
+         to it: the cluster's CA has been rotated (create a new code), another cluster now has \
+         this address, or the connection is being intercepted"
     )]
     OtherCluster(String),
     /// The server's certificate is not valid according to the local clock.
@@ -22,10 +25,12 @@ pub enum JoinError {
     #[error(transparent)]
     Refused(JoinRefusal),
     /// The response is malformed or unsupported.
-    #[error("{0} answered what this program does not understand ({1}): install the same version")]
+    #[error(
+        "{0} sent an invalid response ({1}): install the same version of Posthouse on both nodes"
+    )]
     Protocol(String, String),
     /// A local operation failed.
-    #[error("this node cannot knock: {0}")]
+    #[error("this node cannot send a join request: {0}")]
     Local(String),
 }
 

@@ -54,19 +54,22 @@ impl fmt::Debug for InviteCode {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InviteCodeError {
     /// The text contains an invalid character.
-    #[error("{0:?} is in no code: look at group {1}")]
+    #[error("{0:?} is not a valid character in an invite code: check group {1}")]
     Character(char, usize),
     /// A group does not match its check character.
-    #[error("a character was altered or left out: look at group {0}")]
+    #[error("a character of the invite code was altered or omitted: check group {0}")]
     Group(usize),
     /// Each group is valid, but the code as a whole is not.
-    #[error("the code was altered: groups are missing, doubled or of another code")]
+    #[error("the invite code was altered: groups are missing, duplicated or from another code")]
     Altered,
     /// The text is empty or far too long.
-    #[error("this is not a code of `posthouse cluster invite`")]
+    #[error("this is not an invite code from `posthouse cluster invite`")]
     NotACode,
     /// A newer release generated the code.
-    #[error("the code was made by a newer program: install the same version here")]
+    #[error(
+        "the invite code was created by a newer version of Posthouse: install the same version \
+         on this node"
+    )]
     Newer,
 }
 

@@ -45,9 +45,11 @@ pub(crate) async fn receive_request(
         Err(refusal) => {
             // Any client can name an unknown invite, so that case must not flood the log.
             if refusal == JoinRefusal::Unknown {
-                tracing::debug!(target: "debug", %from, why = %refusal, "a node was not heard");
+                tracing::debug!(target: "debug", %from, why = %refusal,
+                    "join request failed verification");
             } else {
-                tracing::warn!(target: "security", %from, why = ?refusal, "a node was not heard");
+                tracing::warn!(target: "security", %from, why = ?refusal.to_string(),
+                    "join request failed verification");
             }
             send_response(&mut stream, &Err(refusal)).await;
             None
@@ -63,15 +65,18 @@ impl VerifiedJoin {
         let decision = tokio::select! {
             decision = join_handler.admit(invite, request, from) => decision,
             () = env.clock.sleep(ADMIT_TIMEOUT) => {
-                Err(JoinRefusal::NotNow(format!("the cluster did not agree within {ADMIT_TIMEOUT:?}")))
+                let reason = format!("the join was not committed within {ADMIT_TIMEOUT:?}");
+                Err(JoinRefusal::NotNow(reason))
             }
         };
         match &decision {
             Ok(admission) => {
-                tracing::info!(target: "security", %from, ?host, node = %admission.node, "a node was admitted");
+                tracing::info!(target: "security", %from, ?host, node = %admission.node,
+                    "join request accepted");
             }
             Err(refusal) => {
-                tracing::warn!(target: "security", %from, ?host, why = ?refusal, "a node was not admitted");
+                tracing::warn!(target: "security", %from, ?host, why = ?refusal.to_string(),
+                    "join request rejected");
             }
         }
         tokio::select! {

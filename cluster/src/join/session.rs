@@ -57,7 +57,9 @@ pub(super) fn verify_request(
     let request: JoinRequest = codec::decode(&signed.request).map_err(invalid)?;
     codec::validate_request(&request).map_err(|what| JoinRefusal::Invalid(what.into()))?;
     if !verify(&request.public_key, &transcript, &signed.possession) {
-        return Err(JoinRefusal::Invalid("it does not have the key that it shows".into()));
+        return Err(JoinRefusal::Invalid(
+            "the node does not hold the private key for the public key that it presented".into(),
+        ));
     }
     Ok((signed.invite, request))
 }

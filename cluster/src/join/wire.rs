@@ -20,7 +20,7 @@ pub(super) async fn read<S: AsyncRead + Unpin>(
     if length > limit {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            format!("a message of {length} bytes"),
+            format!("message of {length} bytes is too large"),
         ));
     }
     let mut message = Vec::new();

@@ -59,7 +59,7 @@ pub(super) async fn listen(
                 inner.env.spawner.spawn("greet", Box::pin(task));
             }
             Err(error) => {
-                tracing::warn!(target: "operation", %error, "a connection cannot be accepted");
+                tracing::warn!(target: "operation", %error, "cannot accept a connection");
                 inner.env.clock.sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
@@ -104,7 +104,8 @@ async fn handshake(
     let start = match acceptor.await {
         Ok(start) => start,
         Err(error) => {
-            tracing::debug!(target: "debug", %from, %error, "no TLS on the port for nodes");
+            tracing::debug!(target: "debug", %from, %error,
+                "TLS handshake failed on the cluster port");
             return None;
         }
     };
@@ -155,7 +156,8 @@ async fn accept_peer(
             Some(InboundConnection { node, class, certificate, stream })
         }
         Err(reason) => {
-            tracing::warn!(target: "operation", %node, why = ?reason, "a node's connection was refused");
+            tracing::warn!(target: "operation", %node, why = ?reason,
+                "connection from a node rejected");
             let _ = hello::send(&mut stream, FrameKind::Close, reason.as_bytes()).await;
             let _ = stream.shutdown().await;
             None
@@ -171,9 +173,11 @@ fn log_refusal(
 ) {
     match verifier.outcome() {
         Some(Err(rejection)) if inner.may_log_refusal() => {
-            tracing::warn!(target: "security", %from, why = %rejection, "refused on the port for nodes");
+            tracing::warn!(target: "security", %from, why = %rejection,
+                "connection rejected on the cluster port");
         }
-        _ => tracing::debug!(target: "debug", %from, %error, "refused on the port for nodes"),
+        _ => tracing::debug!(target: "debug", %from, %error,
+            "connection rejected on the cluster port"),
     }
 }
 
@@ -241,6 +245,7 @@ async fn serve_peer(
     };
     inner.registry.remove(number);
     if let Some(end) = end {
-        tracing::debug!(target: "debug", %node, ?class, why = %end, "connection of a node ended");
+        tracing::debug!(target: "debug", %node, ?class, why = %end,
+            "connection from a node closed");
     }
 }

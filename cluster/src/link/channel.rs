@@ -96,7 +96,7 @@ impl Channel {
         timeout: Duration,
     ) -> Result<Bytes, LinkError> {
         if request.len() > MAX_MESSAGE_SIZE {
-            let text = format!("a question of {} bytes is too large", request.len());
+            let text = format!("request of {} bytes is too large", request.len());
             return Err(LinkError::Refused(self.peer, text));
         }
         let mut guard = RequestGuard { channel: self, id: None };
@@ -219,10 +219,11 @@ impl Channel {
         let response = match message.kind {
             FrameKind::Response => Ok(message.payload),
             FrameKind::Refused => Err(LinkError::Refused(self.peer, text(&message.payload))),
-            FrameKind::Busy => Err(self.unreachable("it has too many open questions")),
-            _ => {
-                Err(LinkError::Refused(self.peer, "its program does not know such messages".into()))
-            }
+            FrameKind::Busy => Err(self.unreachable("it has too many pending requests")),
+            _ => Err(LinkError::Refused(
+                self.peer,
+                "its version of Posthouse does not support this message type".into(),
+            )),
         };
         let _ = waiting.reply.send(response);
     }
@@ -259,11 +260,14 @@ impl RequestGuard<'_> {
         let state = self.channel.state.lock();
         let begun = self.id.and_then(|id| state.pending.get(&id)?.sent_on);
         match (begun, self.id) {
-            (Some(_), _) => LinkError::Lost(peer, format!("nothing within {timeout:?}")),
-            (None, Some(_)) => LinkError::Unreachable(peer, format!("not sent within {timeout:?}")),
+            (Some(_), _) => LinkError::Lost(peer, format!("timed out after {timeout:?}")),
+            (None, Some(_)) => LinkError::Unreachable(
+                peer,
+                format!("the request could not be sent within {timeout:?}"),
+            ),
             (None, None) => LinkError::Unreachable(
                 peer,
-                format!("too many questions before this one for {timeout:?}"),
+                format!("timed out after {timeout:?} behind too many pending requests"),
             ),
         }
     }

@@ -58,11 +58,11 @@ pub(crate) enum CloseReason {
     Drained,
     #[error("{0}")]
     Aborted(String),
-    #[error("nothing was heard from it for {0:?}")]
+    #[error("no data was received from it for {0:?}")]
     IdleTimeout(Duration),
-    #[error("the connection was closed by the other side ({0})")]
+    #[error("the connection was closed by the peer ({0})")]
     Closed(String),
-    #[error("it sent what no program sends: {0}")]
+    #[error("protocol violation: {0}")]
     Protocol(String),
 }
 

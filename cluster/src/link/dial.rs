@@ -117,7 +117,8 @@ impl Dialer {
             _ = stop.wait_for(|stop| *stop) => {}
             () = self.reconnect_loop() => {}
         }
-        self.channel().set_down("it is not a node of the cluster any more, or this node stops");
+        self.channel()
+            .set_down("it is no longer a member of the cluster, or this node is stopping");
     }
 
     async fn reconnect_loop(&self) {
@@ -158,7 +159,8 @@ impl Dialer {
     }
 
     fn on_closed(&self, close_reason: &CloseReason) {
-        tracing::debug!(target: "debug", peer = %self.peer.node, class = ?self.class, why = %close_reason, "link ended");
+        tracing::debug!(target: "debug", peer = %self.peer.node, class = ?self.class, why = %close_reason,
+            "link closed");
         if matches!(close_reason, CloseReason::IdleTimeout(_)) {
             let text = close_reason.to_string();
             self.channel().set_down(&text);
@@ -201,14 +203,15 @@ impl Dialer {
     }
 
     fn log_unreachable(&self, reason: &str) {
-        tracing::warn!(target: "operation", peer = %self.peer.node, why = ?reason, "node cannot be reached");
+        tracing::warn!(target: "operation", peer = %self.peer.node, why = ?reason,
+            "node is unreachable");
     }
 
     fn mark_up(&self) {
         if self.class == TrafficClass::Request
             && self.peer.stats.lock().mark_up(self.inner.env.clock.monotonic())
         {
-            tracing::info!(target: "operation", peer = %self.peer.node, "node can be reached");
+            tracing::info!(target: "operation", peer = %self.peer.node, "node is reachable");
             self.inner.notify_watchers(self.peer.node, PeerEvent::Up);
         }
     }
@@ -232,7 +235,8 @@ impl Dialer {
                 match self.dial().await {
                     Ok(new) => break new,
                     Err(failure) => {
-                        tracing::warn!(target: "operation", peer = %self.peer.node, why = ?failure.message, "connection cannot be renewed");
+                        tracing::warn!(target: "operation", peer = %self.peer.node, why = ?failure.message,
+                            "cannot renew the connection");
                         self.inner.env.clock.sleep(self.inner.timing.max_backoff).await;
                         renew.notify_one();
                     }
@@ -248,7 +252,7 @@ impl Dialer {
         let env = self.inner.env.clone();
         let late = async move {
             env.clock.sleep(DRAIN_TIMEOUT).await;
-            control.abort("replaced, and its last answers did not come");
+            control.abort("the connection was replaced, and its pending responses timed out");
         };
         self.inner.env.spawner.spawn("drain", Box::pin(late));
     }
@@ -292,7 +296,7 @@ impl Dialer {
         let task = async move {
             let reason = tokio::select! {
                 biased;
-                _ = stop.wait_for(|stop| *stop) => CloseReason::Aborted("this link was ended".into()),
+                _ = stop.wait_for(|stop| *stop) => CloseReason::Aborted("the link was closed".into()),
                 reason = connection => reason,
             };
             inner.registry.remove(number);
@@ -339,7 +343,7 @@ impl Dialer {
         tokio::select! {
             outbound = self.connect(address) => outbound,
             () = self.inner.env.clock.sleep(limit) => {
-                Err(DialError::new(format!("no answer within {limit:?}")))
+                Err(DialError::new(format!("connection timed out after {limit:?}")))
             }
         }
     }
@@ -364,7 +368,7 @@ impl Dialer {
             _ => DialError::from_io(&error),
         })?;
         let presented = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let certificate = presented.ok_or_else(|| DialError::new("it showed no certificate"))?;
+        let certificate = presented.ok_or_else(|| DialError::new("it presented no certificate"))?;
         let certificate = certificate.clone().into_owned();
         let mut stream = TlsStream::from(stream);
         let theirs = self.exchange_hello(&mut stream).await.map_err(|error| match error {

@@ -83,15 +83,15 @@ pub(crate) struct FrameHeader {
 /// A protocol violation, which closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FrameError {
-    #[error("a part of {0} bytes")]
+    #[error("invalid frame size of {0} bytes")]
     FrameSize(u32),
-    #[error("a message of {0} bytes")]
+    #[error("invalid message size of {0} bytes")]
     MessageSize(u32),
-    #[error("parts that do not fit together")]
+    #[error("inconsistent frames")]
     Inconsistent,
-    #[error("more messages at a time than allowed")]
+    #[error("too many concurrent messages")]
     TooManyIncomplete,
-    #[error("a hello that cannot be read")]
+    #[error("malformed hello message")]
     BadHello,
 }
 

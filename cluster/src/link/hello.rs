@@ -12,7 +12,7 @@ use crate::network::TrafficClass;
 pub(super) enum HelloError {
     #[error("{}", crate::tls::describe_error(.0))]
     Io(#[from] io::Error),
-    #[error("it sent what no program sends: {0}")]
+    #[error("protocol violation: {0}")]
     Frame(#[from] FrameError),
     /// The peer refused the connection for this reason.
     #[error("{0}")]
@@ -37,12 +37,15 @@ fn decode_class(number: u8) -> Option<TrafficClass> {
 /// Validates a hello on the accepting side. Returns its class, or the reason for refusing it.
 pub(super) fn validate(hello: &Hello, from: u64, own: u64) -> Result<TrafficClass, String> {
     if hello.version != VERSION {
-        return Err(format!("version {} of the protocol; this is {VERSION}", hello.version));
+        return Err(format!(
+            "unsupported protocol version {}; this node supports version {VERSION}",
+            hello.version
+        ));
     }
     if hello.to != own || hello.from != from {
-        return Err(format!("this is node {own}, you are node {from}"));
+        return Err(format!("node ID mismatch: this is node {own}, and the peer is node {from}"));
     }
-    decode_class(hello.class).ok_or_else(|| format!("class {} is not known here", hello.class))
+    decode_class(hello.class).ok_or_else(|| format!("unsupported traffic class {}", hello.class))
 }
 
 /// Sends one control frame.

@@ -57,7 +57,7 @@ impl ConnectionRegistry {
             let same: Vec<_> = same.map(|other| Arc::clone(&other.control)).collect();
             if let Some(surplus) = (same.len() + 1).checked_sub(MAX_INBOUND_PER_CLASS) {
                 for control in same.iter().take(surplus) {
-                    control.abort("too many connections of one node");
+                    control.abort("too many connections from one node");
                 }
             }
         }

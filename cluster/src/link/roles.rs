@@ -171,7 +171,7 @@ impl ServerRole {
                     new_message(FrameKind::Response, id, response)
                 }
                 Ok(response) => {
-                    let text = format!("an answer of {} bytes is too large", response.len());
+                    let text = format!("response of {} bytes is too large", response.len());
                     new_message(FrameKind::Refused, id, text)
                 }
                 Err(text) => new_message(FrameKind::Refused, id, truncate_reason(&text).to_owned()),

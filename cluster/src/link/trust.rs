@@ -122,13 +122,11 @@ fn roots(ca_certificates: &[Vec<u8>]) -> Result<RootCertStore, LinkConfigError> 
     let mut roots = RootCertStore::empty();
     for authority in ca_certificates {
         roots.add(authority.clone().into()).map_err(|error| {
-            LinkConfigError::Certificate(format!(
-                "the certificate of an authority is unusable: {error}"
-            ))
+            LinkConfigError::Certificate(format!("a CA certificate is unusable: {error}"))
         })?;
     }
     if roots.is_empty() {
-        return Err(LinkConfigError::Certificate("there is no authority to believe".into()));
+        return Err(LinkConfigError::Certificate("there is no trusted CA".into()));
     }
     Ok(roots)
 }

@@ -173,7 +173,7 @@ impl Replay {
                 None if !last => return Err(damaged(tag, at, "bad record in a closed segment")),
                 None => {
                     if let Some(later) = reader.synced_record_after(at).map_err(storage)? {
-                        let what = format!("bad record before the synced one at {later}");
+                        let what = format!("bad record before the synced record at {later}");
                         return Err(damaged(tag, at, &what));
                     }
                     return Ok(Some(at));
@@ -191,7 +191,7 @@ impl Replay {
         let Record { kind, group, index, payload } = record;
         let segment = tag.segment;
         if index == u64::MAX {
-            return Err(damaged(tag, offset, "impossible index"));
+            return Err(damaged(tag, offset, "invalid index"));
         }
         let written = self.groups.entry(group).or_default();
         let (first, next) = (written.state.first, written.state.next);
@@ -200,7 +200,7 @@ impl Replay {
             RecordKind::Entry => {
                 written.begin_at(index);
                 if index > written.state.next || index < written.state.first {
-                    return Err(damaged(tag, offset, "entry does not follow the one before"));
+                    return Err(damaged(tag, offset, "entry is out of sequence"));
                 }
                 entries.split_off(&index);
                 entries
@@ -208,14 +208,18 @@ impl Replay {
                 written.add_entry(index, segment);
             }
             RecordKind::Truncate if index < first || index > next => {
-                return Err(damaged(tag, offset, "cut where no entry is"));
+                return Err(damaged(tag, offset, "truncation at an index that has no entry"));
             }
             RecordKind::Truncate => {
                 entries.split_off(&index);
                 written.truncate(index);
             }
             RecordKind::Purge if index < first => {
-                return Err(damaged(tag, offset, "purge behind an earlier one"));
+                return Err(damaged(
+                    tag,
+                    offset,
+                    "purge index is lower than that of an earlier purge",
+                ));
             }
             RecordKind::Purge => {
                 *entries = entries.split_off(&index);
@@ -227,9 +231,9 @@ impl Replay {
             }
             RecordKind::State => {
                 let stored: StateRecord = postcard::from_bytes(&payload)
-                    .map_err(|_| damaged(tag, offset, "unreadable state of a group"))?;
+                    .map_err(|_| damaged(tag, offset, "unreadable group state"))?;
                 if stored.first > index {
-                    return Err(damaged(tag, offset, "impossible state of a group"));
+                    return Err(damaged(tag, offset, "invalid group state"));
                 }
                 entries.split_off(&index);
                 *entries = entries.split_off(&stored.first);

@@ -80,7 +80,7 @@ impl SegmentFiles {
                 found.push((number, path));
             } else if path.to_str().is_some_and(|path| path.ends_with(ANY_SEGMENT_SUFFIX)) {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
-                let what = format!("{name} was written by another version of this program");
+                let what = format!("{name} was written by another version of Posthouse");
                 return Err(OpenError::Damaged(what));
             }
         }

@@ -50,9 +50,10 @@ impl SharedLogState {
     pub(super) fn set_full(&self, full: bool) {
         if self.full.swap(full, Ordering::SeqCst) != full {
             if full {
-                tracing::warn!(target: "warning", "disk full: the log takes no new proposals");
+                tracing::warn!(target: "warning", "disk full: the Raft log rejects new proposals");
             } else {
-                tracing::info!(target: LOG_TARGET, "the log has space again");
+                tracing::info!(target: LOG_TARGET,
+                    "disk space is available again: the Raft log accepts proposals");
             }
         }
         metrics::gauge!("posthouse_log_full").set(f64::from(u8::from(full)));

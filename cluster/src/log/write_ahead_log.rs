@@ -103,7 +103,7 @@ impl SegmentedLog {
             LogError::Damaged(format!("{name} at offset {offset}: {what}"))
         };
         let file = self.shared.files.read().get(&at.segment).cloned();
-        let file = file.ok_or_else(|| damaged("the segment is gone"))?;
+        let file = file.ok_or_else(|| damaged("the segment is missing"))?;
         let mut bytes = vec![0; encoded_size(at.payload_len)];
         let read = file
             .read_at(&mut bytes, at.offset)

@@ -297,13 +297,15 @@ impl LogWriter {
 
     fn recheck_space(&mut self) {
         if let Err(error) = self.ensure_space() {
-            tracing::warn!(target: "warning", %error, "cannot see whether the log has space");
+            tracing::warn!(target: "warning", %error,
+                "cannot check the free disk space for the Raft log");
         }
     }
 
     fn fail(&mut self, error: &io::Error) {
         let reason = error.to_string();
-        tracing::error!(target: LOG_TARGET, %error, "the log failed and acknowledges nothing more");
+        tracing::error!(target: LOG_TARGET, %error,
+            "the Raft log failed and no longer acknowledges writes");
         self.shared.fail(&reason);
         let waiting = self.batch.take().map(|batch| batch.done).unwrap_or_default();
         let queued = self.pending.drain(..).filter_map(|queued| queued.done);

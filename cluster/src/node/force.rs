@@ -35,10 +35,10 @@ pub struct ForceReport {
 pub enum ForceError {
     /// The group is running and has this leader. The membership should be changed through the
     /// leader instead of being forced.
-    #[error("the group has a leader, {0}: nothing needs to be forced")]
+    #[error("the group has a leader ({0}), so no forced membership change is needed")]
     HasLeader(NodeId),
     /// This node has no log entries of the group.
-    #[error("nothing of group {} is on this node", .0.0)]
+    #[error("this node has no data for group {}", .0.0)]
     NoLog(GroupId),
     /// A file could not be read or written.
     #[error("storage failed: {0}")]
@@ -93,7 +93,9 @@ impl Node {
         log.save_vote(&Vote { leader_id, committed: false }).await?;
         self.append_sole_voter(&log, LogId::new(leader_id, last.index + 1)).await?;
         let group = id.0;
-        tracing::warn!(target: "warning", group, ?forced, "this node was made the only member of a group");
+        tracing::warn!(target: "warning", group, last_index = forced.last_index,
+            committed = forced.committed, uncertain = forced.uncertain,
+            "forced this node to be the only member of a group");
         Ok(forced)
     }
 

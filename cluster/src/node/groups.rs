@@ -61,7 +61,7 @@ impl Node {
         Box::pin(async move {
             let inner = &self.inner;
             if inner.groups.get(spec.id).is_some() {
-                return Err(OpenError::Group(format!("group {} runs already", spec.id.0)));
+                return Err(OpenError::Group(format!("group {} is already running", spec.id.0)));
             }
             let OpenedMachine { handle, snapshots, raft_machine } =
                 self.open_machine(&spec, machine, others).await?;
@@ -188,7 +188,8 @@ impl Node {
         for node in others {
             match self.restore_state_from(spec, snapshots, *node).await {
                 Ok(last) => {
-                    tracing::info!(target: "operation", group = spec.name, %node, last, "a lost state was replaced by a copy");
+                    tracing::info!(target: "operation", group = spec.name, %node, last,
+                        "lost state was restored from a snapshot");
                     return Ok(());
                 }
                 Err(reason) => reasons.push(format!("{node}: {reason}")),
@@ -196,7 +197,7 @@ impl Node {
         }
         let (name, reasons) = (&spec.name, reasons.join("; "));
         Err(OpenError::StateBehindLog(format!(
-            "no other node has a copy of {name} for this one: {reasons}"
+            "no other node can provide a snapshot of {name}: {reasons}"
         )))
     }
 
@@ -227,15 +228,15 @@ impl Node {
         let next = machine.applied_index().map_or(0, |index| index + 1);
         if next < state.first {
             return Err(OpenError::StateBehindLog(format!(
-                "the state machine of {} ends before entry {next}, the log begins with entry {}: \
-                 the state machine is older than the log",
+                "the state machine of {} is older than the log: it ends before entry {next}, but \
+                 the log begins with entry {}",
                 spec.name, state.first
             )));
         }
         if next > 0 && state.vote.is_none() {
             return Err(OpenError::Damaged(format!(
-                "the state machine of {} has {next} entries, the log knows nothing of the group: \
-                 the log's folder is not the one that belongs to it",
+                "the state machine of {} has applied {next} entries, but the log has no record \
+                 of the group: the log directory does not belong to this state machine",
                 spec.name
             )));
         }
@@ -303,7 +304,8 @@ impl Group {
         {
             let Err(error) = self.transfer_leadership(to).await else { return };
             let group = &self.inner.spec.name;
-            tracing::warn!(target: "warning", %error, group, "leadership not handed over at the stop");
+            tracing::warn!(target: "warning", %error, group,
+                "leadership transfer failed at shutdown");
             voters.remove(&to);
         }
     }
@@ -322,7 +324,7 @@ impl Group {
             && let Err(error) = self.checkpoint().await
         {
             let group = &self.inner.spec.name;
-            tracing::warn!(target: "warning", %error, group, "no checkpoint at the stop");
+            tracing::warn!(target: "warning", %error, group, "checkpoint failed at shutdown");
         }
         // Step down again, because a leadership transfer to this node may have been in progress
         // when the node began to stop.

@@ -34,7 +34,7 @@ impl LossImpact {
 impl std::fmt::Display for LossImpact {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if self.is_empty() {
-            return f.write_str("everything would go on");
+            return f.write_str("no impact");
         }
         let stores = |stores: &[GroupId]| {
             let numbers: Vec<String> = stores.iter().map(|store| store.0.to_string()).collect();
@@ -44,13 +44,13 @@ impl std::fmt::Display for LossImpact {
             }
         };
         let already = |ids: &[GroupId]| {
-            let verb = if ids.len() == 1 { "stands" } else { "stand" };
-            format!("{} {verb} still already", stores(ids))
+            let verb = if ids.len() == 1 { "is" } else { "are" };
+            format!("{} {verb} already unavailable", stores(ids))
         };
         let mut parts = Vec::new();
         if !self.last_replica.is_empty() {
             let text = already(&self.last_replica);
-            parts.push(format!("{text}, and this is perhaps the only whole copy"));
+            parts.push(format!("{text}, and this may be the only complete replica"));
         }
         if !self.already_unavailable.is_empty() {
             parts.push(already(&self.already_unavailable));
@@ -60,15 +60,15 @@ impl std::fmt::Display for LossImpact {
         }
         if !self.needs_promotion.is_empty() {
             parts.push(format!(
-                "{} would stand still until the other replica is promoted",
+                "{} would be unavailable until the other replica is promoted",
                 stores(&self.needs_promotion)
             ));
         }
         if !self.unavailable.is_empty() {
-            parts.push(format!("{} would stand still", stores(&self.unavailable)));
+            parts.push(format!("{} would be unavailable", stores(&self.unavailable)));
         }
         if self.read_only {
-            parts.push("settings could not be changed".into());
+            parts.push("the configuration would be read-only".into());
         }
         f.write_str(&parts.join("; "))
     }
@@ -134,16 +134,17 @@ pub fn impact_of_losing(view: &ClusterView, node: NodeId) -> LossImpact {
 pub fn can_remove(view: &ClusterView, node: NodeId) -> Result<(), Vec<String>> {
     let mut objections = Vec::new();
     if view.nodes.iter().all(|other| other.id == node || other.draining) {
-        objections
-            .push(format!("{node} is the last node of the cluster that is not being emptied."));
+        objections.push(format!("{node} is the last node in the cluster that is not draining."));
     }
     if !view.has_reachable_quorum(&view.domain.voters) {
-        objections.push("The directory has no majority at the moment.".into());
+        objections.push("The configuration database currently has no quorum.".into());
     } else if !has_other_complete_replica(view, &view.domain, node) {
-        objections.push("No other node has a complete directory yet.".into());
+        objections
+            .push("No other node has a complete replica of the configuration database yet.".into());
     } else if !is_vote_dispensable(view, &view.domain, node) {
         objections.push(format!(
-            "The directory needs the vote of {node}; empty the node first, so that others vote."
+            "The configuration database needs {node} for quorum; drain the node first, so that \
+             other nodes become voters."
         ));
     }
     objections.extend(view.stores.iter().filter_map(|store| removal_objection(view, store, node)));
@@ -179,14 +180,17 @@ fn removal_objection(view: &ClusterView, store: &StoreView, node: NodeId) -> Opt
                 "{node} has the only replica of store {id} with {mailboxes} mailboxes: they would be lost."
             ),
             false => format!(
-                "{node} has the only complete replica of store {id} with {mailboxes} mailboxes; {} is not complete \
-                 or does not answer.",
+                "{node} has the only complete replica of store {id} with {mailboxes} mailboxes; \
+                 {} is incomplete or not responding.",
                 format_nodes(&rest)
             ),
         });
     }
     (!is_vote_dispensable(view, group, node)).then(|| {
-        format!("Store {id} needs the vote of {node}; empty the node first, so that others vote.")
+        format!(
+            "Store {id} needs {node} for quorum; drain the node first, so that other nodes \
+             become voters."
+        )
     })
 }
 
@@ -199,13 +203,16 @@ fn leaderless_removal_objection(view: &ClusterView, store: &StoreView, node: Nod
         rest.iter().copied().filter(|other| view.is_reachable(*other)).collect();
     match (rest.is_empty(), left.is_empty()) {
         (true, _) => format!(
-            "{node} has the only replica of store {id} with {mailboxes} mailboxes: they would be lost, and mail that waits in it."
+            "{node} has the only replica of store {id} with {mailboxes} mailboxes: they would be \
+             lost, together with the mail queued in the store."
         ),
         (false, true) => format!(
-            "Nobody leads store {id} with {mailboxes} mailboxes, and no other replica of it answers: what they have is not known."
+            "Store {id} with {mailboxes} mailboxes has no leader, and no other replica responds: \
+             the state of the other replicas is unknown."
         ),
         (false, false) => format!(
-            "Nobody leads store {id} with {mailboxes} mailboxes: what {node} took last may be missing in the replica on {}.",
+            "Store {id} with {mailboxes} mailboxes has no leader: the latest changes that {node} \
+             accepted may be missing from the replica on {}.",
             format_nodes(&left)
         ),
     }

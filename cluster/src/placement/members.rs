@@ -31,10 +31,10 @@ pub enum MemberStep {
 impl std::fmt::Display for MemberStep {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::AddLearner(node) => write!(f, "{node} gets a replica"),
-            Self::SetVoters(voters) => write!(f, "{} vote", format_nodes(voters)),
-            Self::Remove(node) => write!(f, "{node} gives up its replica"),
-            Self::Transfer(node) => write!(f, "{node} leads"),
+            Self::AddLearner(node) => write!(f, "add a replica on {node}"),
+            Self::SetVoters(voters) => write!(f, "set the voters to {}", format_nodes(voters)),
+            Self::Remove(node) => write!(f, "remove the replica on {node}"),
+            Self::Transfer(node) => write!(f, "transfer leadership to {node}"),
         }
     }
 }
@@ -61,7 +61,7 @@ fn add_learner(
 ) -> Option<(MemberStep, String)> {
     let new =
         target.members.iter().find(|node| !group.contains(**node) && view.is_reachable(**node))?;
-    Some((MemberStep::AddLearner(*new), format!("{new} should have a replica and has none")))
+    Some((MemberStep::AddLearner(*new), format!("{new} is missing its assigned replica")))
 }
 
 fn change_voters(
@@ -85,8 +85,8 @@ fn change_voters(
         .collect();
     let reason = match (gone.is_empty(), group.voters.len() < voters.len()) {
         (false, _) => gone.join(", "),
-        (true, true) => "they have everything and can vote".to_owned(),
-        (true, false) => "the votes are better spread so".to_owned(),
+        (true, true) => "the replicas have caught up and can vote".to_owned(),
+        (true, false) => "this distributes the voters better".to_owned(),
     };
     Some((MemberStep::SetVoters(voters), reason))
 }
@@ -143,7 +143,7 @@ fn remove_learner(
     let surplus = group.learners.difference(&target.members).find(|node| all || useless(node))?;
     let problem = view.describe_problem(*surplus);
     let reason = match problem.is_empty() {
-        true => format!("{surplus} should have no replica any more"),
+        true => format!("{surplus} is no longer assigned a replica"),
         false => problem,
     };
     Some((MemberStep::Remove(*surplus), reason))
@@ -166,7 +166,7 @@ fn leave_full_disk(
         })
         .filter_map(|node| view.node(*node))
         .max_by_key(|node| (!node.draining, target.home == Some(node.id), node.disk_free))?;
-    let reason = format!("the disk of {leader} is full, {} MiB are left", left >> 20);
+    let reason = format!("the disk of {leader} is full ({} MiB free)", left >> 20);
     Some((MemberStep::Transfer(to.id), reason))
 }
 
@@ -182,9 +182,10 @@ fn transfer(
             && view.node(node).is_some_and(|n| n.since >= view.rules.settle_time)
     };
     match target.home {
-        Some(home) if home != leader && eligible(home) && view.has_enough_disk(home) => {
-            Some((MemberStep::Transfer(home), format!("{home} is its home and is back")))
-        }
+        Some(home) if home != leader && eligible(home) && view.has_enough_disk(home) => Some((
+            MemberStep::Transfer(home),
+            format!("{home} is the home node and is available again"),
+        )),
         None if view.node(leader).is_none_or(|node| node.draining) => {
             let to = group.voters.iter().copied().find(|node| {
                 *node != leader && eligible(*node) && view.node(*node).is_some_and(|n| !n.draining)

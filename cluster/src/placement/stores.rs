@@ -23,11 +23,11 @@ pub(super) fn plan(
         })
     };
     if store.retired && store.mailboxes == 0 && store.replicas.is_empty() {
-        return remove("its last replica is gone, and no mailbox is in it");
+        return remove("its last replica is gone, and it contains no mailboxes");
     }
     let group = store.group.as_ref()?;
     if store.retired && store.mailboxes == 0 && store.spooled == Some(0) {
-        return remove("it is out of use and empty");
+        return remove("it is unused and empty");
     }
     let planner = StorePlanner { view, store, group };
     let (home, replicas, reason) = planner
@@ -130,7 +130,7 @@ impl StorePlanner<'_> {
             .usable_replicas()
             .filter(|node| self.is_complete(*node) && self.is_in_home_site(*node))
             .find(idle)?;
-        Some((home, store.replicas.clone(), format!("{home} leads no mailboxes")))
+        Some((home, store.replicas.clone(), format!("{home} is not the leader for any mailboxes")))
     }
 
     /// Adds a replica if there are too few, or if one is outside the home's site.
@@ -171,9 +171,9 @@ impl StorePlanner<'_> {
             .map(|node| view.describe_problem(*node))
             .collect();
         let reason = match (too_few, bad.is_empty()) {
-            (true, true) => format!("{} replicas are wanted", store.wanted),
+            (true, true) => format!("{} replicas are configured", store.wanted),
             (true, false) => bad.join(", "),
-            (false, _) => format!("{} is in the site of its home", new.id),
+            (false, _) => format!("{} is in the same site as the home node", new.id),
         };
         let mut replicas = store.replicas.clone();
         replicas.insert(new.id);
@@ -208,7 +208,9 @@ impl StorePlanner<'_> {
         let mut replicas = store.replicas.clone();
         replicas.remove(&victim);
         let reason = match view.describe_problem(victim) {
-            problem if problem.is_empty() => format!("{} are enough", format_nodes(&replicas)),
+            problem if problem.is_empty() => {
+                format!("{} replicas are sufficient", format_nodes(&replicas))
+            }
             problem => problem,
         };
         Some((store.home, replicas, reason))

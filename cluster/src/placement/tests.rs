@@ -310,7 +310,7 @@ fn idle_node_takes_home_from_node_with_several() {
             .iter()
             .map(ToString::to_string)
             .collect();
-    let wanted = "store 1: replicas on nodes 1, 2, 3, home on node 3 (node 3 leads no mailboxes)";
+    let wanted = "store 1: replicas on nodes 1, 2, 3, home is node 3 (node 3 is not the leader for any mailboxes)";
     assert_eq!(actual, [wanted]);
     for (text, homes, since, reason) in [
         ("1a 2a 3a", [1, 2, 3], 60, "everybody has one"),
@@ -444,14 +444,14 @@ fn impact_of_losing_node_is_described() {
     // The columns are the nodes, voters, learners, lagging replicas, the lost node and the expected
     // message.
     for (text, voters, learners, behind, node, expected) in [
-        ("1a 2a 3a", &[1, 2, 3][..], &[][..], &[][..], 1, "everything would go on"),
+        ("1a 2a 3a", &[1, 2, 3][..], &[][..], &[][..], 1, "no impact"),
         (
             "1a 2a 3a!",
             &[1, 2, 3],
             &[],
             &[],
             1,
-            "store 1 would stand still; settings could not be changed",
+            "store 1 would be unavailable; the configuration would be read-only",
         ),
         (
             "1a 2a",
@@ -459,11 +459,18 @@ fn impact_of_losing_node_is_described() {
             &[2],
             &[],
             1,
-            "store 1 would stand still until the other replica is promoted; settings could not be changed",
+            "store 1 would be unavailable until the other replica is promoted; the configuration would be read-only",
         ),
-        ("1a 2a", &[1], &[2], &[2], 1, "store 1 would be lost; settings could not be changed"),
-        ("1a 2a", &[1], &[2], &[], 2, "everything would go on"),
-        ("1a", &[1], &[], &[], 1, "store 1 would be lost; settings could not be changed"),
+        (
+            "1a 2a",
+            &[1],
+            &[2],
+            &[2],
+            1,
+            "store 1 would be lost; the configuration would be read-only",
+        ),
+        ("1a 2a", &[1], &[2], &[], 2, "no impact"),
+        ("1a", &[1], &[], &[], 1, "store 1 would be lost; the configuration would be read-only"),
     ] {
         let nodes = nodes(text);
         let all: Vec<u64> = voters.iter().chain(learners).copied().collect();
@@ -505,8 +512,8 @@ fn leaderless_store_reports_possible_last_replica() {
     }
 }
 
-const ALREADY: &str = "store 1 stands still already";
-const LAST: &str = "store 1 stands still already, and this is perhaps the only whole copy";
+const ALREADY: &str = "store 1 is already unavailable";
+const LAST: &str = "store 1 is already unavailable, and this may be the only complete replica";
 
 #[test]
 fn data_on_dead_node_blocks_its_removal() {
@@ -518,16 +525,16 @@ fn data_on_dead_node_blocks_its_removal() {
             None,
             "only replica of store 1 with 2 mailboxes: they would be lost",
         ),
-        ("1a! 2a", &[1], 0, None, "mail that waits in it"),
+        ("1a! 2a", &[1], 0, None, "the mail queued in the store"),
         ("1a! 2a", &[1], 0, Some(0), ""),
         (
             "1a! 2a",
             &[1, 2],
             2,
             Some(0),
-            "what node 1 took last may be missing in the replica on node 2",
+            "changes that node 1 accepted may be missing from the replica on node 2",
         ),
-        ("1a! 2a 3a!", &[1, 3], 2, None, "no other replica of it answers"),
+        ("1a! 2a 3a!", &[1, 3], 2, None, "no other replica responds"),
         ("1a! 2a 3a", &[2, 3], 2, None, ""),
     ] {
         let nodes = nodes(text);
@@ -556,7 +563,7 @@ fn node_is_removable_only_without_data_loss() {
             "only complete replica of store 1 with 10 mailboxes",
             "still",
         ),
-        ("1a 2a", &[1], &[2], &[], 10, "needs the vote of node 1", "still"),
+        ("1a 2a", &[1], &[2], &[], 10, "needs node 1 for quorum", "still"),
         ("1a 2a", &[1], &[], &[], 0, "", "still"),
         ("1a 2a", &[1], &[], &[], 10, "only replica of store 1 with 10 mailboxes", "still"),
         ("1a 2a", &[2], &[], &[], 10, "", ""),
@@ -594,8 +601,8 @@ fn actions_display_change_and_reason() {
     assert_eq!(
         actual,
         [
-            "directory: nodes 1, 2, 4 vote (node 3 has not answered for 10000 s)",
-            "store 1: replicas on nodes 1, 2, 3, 4, home on node 1 (node 3 has not answered for 10000 s)",
+            "configuration database: set the voters to nodes 1, 2, 4 (node 3 has not responded for 10000 s)",
+            "store 1: replicas on nodes 1, 2, 3, 4, home is node 1 (node 3 has not responded for 10000 s)",
         ]
     );
 }

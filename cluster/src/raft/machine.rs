@@ -114,7 +114,7 @@ impl MachineHandle {
         &self,
         job: impl FnOnce(&mut dyn StateMachine) -> Result<T, MachineError> + Send + 'static,
     ) -> Result<T, MachineError> {
-        let ended = || MachineError::Storage("the state machine's thread ended".into());
+        let ended = || MachineError::Storage("the state machine thread has exited".into());
         let (sender, result) = oneshot::channel();
         let failure = self.failure.clone();
         let work: Job = Box::new(move |machine| {
@@ -131,7 +131,8 @@ impl MachineHandle {
         {
             self.damaged.store(matches!(error, MachineError::Damaged(_)), Ordering::SeqCst);
             self.disk_full.store(matches!(error, MachineError::DiskFull(_)), Ordering::SeqCst);
-            tracing::error!(target: "error", %error, "a state machine failed and applies nothing more");
+            tracing::error!(target: "error", %error,
+                "a state machine failed and no longer applies entries");
         }
         outcome
     }
@@ -187,7 +188,7 @@ impl MachineHandle {
         };
         let started = self.run(build).await.map_err(io::Error::other)?;
         let (work, applied) = started.map_err(io::Error::other)?;
-        let applied = applied.ok_or_else(|| io::Error::other("there is nothing to copy"))?;
+        let applied = applied.ok_or_else(|| io::Error::other("there is no state to snapshot"))?;
         let build = move || {
             let _building = building;
             work()
@@ -291,7 +292,9 @@ impl RaftMachine {
     async fn lock_for_change(&self) -> io::Result<tokio::sync::MutexGuard<'_, bool>> {
         let replaced = self.replaced.lock().await;
         match *replaced {
-            true => Err(io::Error::other("the state machine has moved on to another instance")),
+            true => Err(io::Error::other(
+                "the state machine has been taken over by another Raft instance",
+            )),
             false => Ok(replaced),
         }
     }
@@ -346,7 +349,9 @@ impl RaftMachine {
                 failpoint::hit(failpoint::AFTER_APPLY);
                 match responses.len() == commands.len() {
                     true => Ok(responses),
-                    false => Err(MachineError::Corrupt("answers and commands differ".into())),
+                    false => Err(MachineError::Corrupt(
+                        "the number of responses does not match the number of commands".into(),
+                    )),
                 }
             })
             .await
@@ -415,7 +420,7 @@ impl RaftStateMachine<Types> for RaftMachine {
             .map_err(io::Error::other)?;
         let (applied, membership) = codec::decode_position(applied.as_ref())?;
         if applied != meta.last_log_id {
-            let what = "the installed copy is not the one that was announced";
+            let what = "the installed snapshot does not match the announced snapshot";
             return Err(io::Error::new(io::ErrorKind::InvalidData, what));
         }
         let checkpoint = Some(meta.clone());

@@ -43,7 +43,7 @@ const TRANSFER: u8 = 4;
 /// Describes why a message is malformed.
 type DecodeError = &'static str;
 
-const TRUNCATED: DecodeError = "a question or answer between members is cut short";
+const TRUNCATED: DecodeError = "the Raft message is truncated";
 
 fn put_vote(out: &mut BytesMut, vote: &Vote) {
     out.put_u64_le(vote.leader_id.term);
@@ -67,7 +67,7 @@ fn get_flag(bytes: &mut Bytes) -> Result<bool, DecodeError> {
     match bytes.try_get_u8() {
         Ok(0) => Ok(false),
         Ok(1) => Ok(true),
-        Ok(_) => Err("a flag is neither set nor unset"),
+        Ok(_) => Err("invalid boolean value"),
         Err(_) => Err(TRUNCATED),
     }
 }
@@ -88,7 +88,7 @@ fn log_id(bytes: &mut Bytes) -> Result<Option<LogId>, DecodeError> {
     let leader_id = LeaderId { term: get_u64(bytes)?, node_id: get_u64(bytes)? };
     let index = get_u64(bytes)?;
     if index == u64::MAX {
-        return Err("an impossible index");
+        return Err("invalid log index");
     }
     Ok(Some(LogId::new(leader_id, index)))
 }
@@ -128,7 +128,7 @@ impl RaftRequest {
     pub(crate) fn decode(mut bytes: Bytes) -> Result<(GroupId, Self), DecodeError> {
         let bytes = &mut bytes;
         if bytes.try_get_u8().map_err(|_| TRUNCATED)? != VERSION {
-            return Err("this version of questions between members is not known here");
+            return Err("unsupported Raft request version");
         }
         let kind = bytes.try_get_u8().map_err(|_| TRUNCATED)?;
         let group = GroupId(get_u64(bytes)?);
@@ -140,10 +140,10 @@ impl RaftRequest {
                 let (from, to) = (vote(bytes)?, get_u64(bytes)?);
                 Self::Transfer(TransferLeaderRequest::new(from, to, log_id(bytes)?))
             }
-            _ => return Err("this kind of question between members is not known here"),
+            _ => return Err("unsupported Raft request type"),
         };
         if bytes.has_remaining() {
-            return Err("a question between members is too long");
+            return Err("the Raft request is too long");
         }
         Ok((group, request))
     }
@@ -176,7 +176,7 @@ fn put_append(out: &mut BytesMut, request: &AppendEntriesRequest<Types>) -> Resu
         }
     }
     match out.len() > MAX_MESSAGE_SIZE {
-        true => Err(format!("entries of {} bytes are too many for one question", out.len())),
+        true => Err(format!("entries of {} bytes are too large for one request", out.len())),
         false => Ok(()),
     }
 }
@@ -185,7 +185,7 @@ fn get_append(bytes: &mut Bytes) -> Result<AppendEntriesRequest<Types>, DecodeEr
     let (vote, prev_log_id, leader_commit) = (vote(bytes)?, log_id(bytes)?, log_id(bytes)?);
     let count = bytes.try_get_u32_le().map_err(|_| TRUNCATED)?;
     if count > MAX_ENTRIES || count as usize * ENTRY_HEADER_LEN > bytes.len() {
-        return Err("impossibly many entries");
+        return Err("too many entries");
     }
     let mut entries = Vec::with_capacity(count as usize);
     let first = prev_log_id.map_or(0, |log_id| log_id.index + 1);
@@ -196,7 +196,7 @@ fn get_append(bytes: &mut Bytes) -> Result<AppendEntriesRequest<Types>, DecodeEr
             return Err(TRUNCATED);
         }
         if index != expected || index == u64::MAX {
-            return Err("entries that do not follow each other");
+            return Err("the entries are not consecutive");
         }
         entries.push(entry(index, &bytes.split_to(len))?);
     }
@@ -239,7 +239,7 @@ pub(crate) fn decode_append_response(
         Ok(PARTIAL) => Ok(AppendEntriesResponse::PartialSuccess(log_id(bytes)?)),
         Ok(CONFLICT) => Ok(AppendEntriesResponse::Conflict),
         Ok(HIGHER_VOTE) => Ok(AppendEntriesResponse::HigherVote(vote(bytes)?)),
-        Ok(_) => Err("this kind of answer between members is not known here"),
+        Ok(_) => Err("unsupported Raft response type"),
         Err(_) => Err(TRUNCATED),
     }
 }

@@ -53,7 +53,7 @@ impl ReaderPool {
                 let _ = sender.send(in_transaction(connection, query));
             }
         });
-        let gone = || MachineError::Storage("the readers have ended".into());
+        let gone = || MachineError::Storage("the reader threads have exited".into());
         self.jobs.send(job).map_err(|_| gone())?;
         result.await.map_err(|_| gone())?
     }

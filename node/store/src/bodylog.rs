@@ -57,7 +57,7 @@ pub(crate) enum BodyLogError {
     #[error("body log: {0}")]
     Storage(String),
     /// The body is not in the log.
-    #[error("body log: no body {0:?}")]
+    #[error("body log: body {0:?} not found")]
     Missing(BodyHash),
 }
 
@@ -235,7 +235,7 @@ impl Shared {
 
     fn mark_damaged(&self, hash: BodyHash, found: Location) {
         tracing::error!(target: "error", ?hash, file = found.file, offset = found.offset,
-            "a stored body is damaged");
+            "a message body is damaged");
         metrics::counter!("posthouse_store_damaged_bodies_total").increment(1);
         if let Some(location) = self.index.write().bodies.get_mut(&hash)
             && (location.file, location.offset) == (found.file, found.offset)
@@ -245,7 +245,8 @@ impl Shared {
     }
 
     fn fail(&self, error: &io::Error) {
-        tracing::error!(target: "error", %error, "the body log cannot be synced and takes no more");
+        tracing::error!(target: "error", %error,
+            "the body log cannot be synced and no longer accepts writes");
         self.failed.store(true, Ordering::SeqCst);
     }
 }
@@ -294,7 +295,7 @@ fn load(env: &Environment, folder: &Path) -> Result<(DirSecret, Index), BodyLogE
         let scan = scan::scan(&*handle, &marker, &name, last)?;
         if scan.end < handle.len()? {
             tracing::warn!(target: "warning", file = %name, at = scan.end,
-                "torn tail of the body log cut");
+                "truncated an incomplete record at the end of the body log");
             handle.set_len(scan.end)?;
         }
         if last {

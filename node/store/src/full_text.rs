@@ -173,7 +173,7 @@ impl FullTextIndexes {
 
     fn remove(&self, mailbox: MailboxId) {
         if let Err(error) = database::remove(&self.path(mailbox)) {
-            tracing::warn!(target: "warning", ?mailbox, %error, "a search index cannot be removed");
+            tracing::warn!(target: "warning", mailbox = %mailbox.0, %error, "cannot remove a search index");
         }
     }
 
@@ -227,7 +227,7 @@ impl FullTextIndexes {
         if let Err(IndexError::Index(error)) = &outcome
             && database::is_corruption(error)
         {
-            tracing::warn!(target: "warning", ?mailbox, %error, "a search index is made again");
+            tracing::warn!(target: "warning", mailbox = %mailbox.0, %error, "rebuilding a search index");
             self.remove(mailbox);
             self.requested.lock().insert(mailbox);
             outcome = attempt();

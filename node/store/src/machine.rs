@@ -187,7 +187,7 @@ fn apply_command(
     let command = match Command::decode(data) {
         Ok(command) => command,
         Err(error) => {
-            tracing::error!(target: "error", %error, "a command in the log cannot be read");
+            tracing::error!(target: "error", %error, "cannot decode a command in the Raft log");
             return encode(&Response::Refused(Refusal::Limit(error.to_string())));
         }
     };

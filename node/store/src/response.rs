@@ -161,7 +161,7 @@ pub enum Refusal {
     #[error("no such folder")]
     NoSuchFolder,
     /// A folder with the name already exists.
-    #[error("the folder exists already")]
+    #[error("the folder already exists")]
     FolderExists,
     /// The folder has subfolders or is INBOX.
     #[error("the folder cannot be removed")]
@@ -180,7 +180,7 @@ pub enum Refusal {
     #[error("limit exceeded: {0}")]
     Limit(String),
     /// The mailbox is being moved to another store. Retry shortly. Requires cluster level 2.
-    #[error("the mailbox is being moved at the moment")]
+    #[error("the mailbox is being moved")]
     Moving(MailboxId),
     /// The mailbox is in another store. Look it up in the directory again. Requires cluster
     /// level 2.
@@ -192,19 +192,19 @@ pub enum Refusal {
     },
     /// An import step does not directly follow the last one, whose number is given. Requires
     /// cluster level 2.
-    #[error("a portion after {0} is expected")]
+    #[error("out of sequence: expected the batch after {0}")]
     OutOfSequence(u64),
     /// The move has ended or is not in a state that allows this step. Requires cluster level 2.
-    #[error("this move is over")]
+    #[error("the move has already ended")]
     MoveFinished,
     /// The precondition of a change does not hold. Requires cluster level 10.
-    #[error("it has changed meanwhile")]
+    #[error("the item was modified in the meantime")]
     PreconditionFailed,
     /// The object with this name has the same UID. Requires cluster level 10.
     #[error("{0} has the same UID")]
     UidConflict(String),
     /// The changes since the given state are not available. Requires cluster level 10.
-    #[error("what has changed since then is forgotten")]
+    #[error("the changes since that state are no longer available")]
     StateTooOld,
 }
 
@@ -234,7 +234,7 @@ impl Refusal {
 pub enum StoreError {
     /// There is no quorum or leader, or the node is shutting down. The call may have taken effect,
     /// so retry with the same request id.
-    #[error("the store is not available at the moment: {0}")]
+    #[error("the store is temporarily unavailable: {0}")]
     Unavailable(String),
     /// No node that could execute the call was reached, so it certainly has not taken effect.
     #[error("{0}")]

@@ -91,7 +91,8 @@ impl Stores {
             Ok(_) => return,
             Err(error) => error.to_string(),
         };
-        tracing::warn!(target: "warning", mailbox = %mailbox.0, cause, "who did what in a shared mailbox is not written down");
+        tracing::warn!(target: "warning", mailbox = %mailbox.0, cause,
+            "cannot write to the activity log of a shared mailbox");
     }
 
     async fn append_audit_entry(

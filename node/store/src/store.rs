@@ -201,7 +201,7 @@ impl Store {
     pub async fn call(&self, call: Call) -> Result<Response, StoreError> {
         self.attempt(call).await.map_err(|failure| match failure {
             AttemptError::NotLeader(_) => StoreError::Unreachable(format!(
-                "this node does not lead store {}",
+                "this node is not the leader of store {}",
                 self.inner.id.0
             )),
             AttemptError::Failed(error) => error,
@@ -316,8 +316,9 @@ impl Store {
         if discards {
             self.inner.discarded.notify_one();
         }
-        decode_response(&response)
-            .map_err(|error| AttemptError::Failed(StoreError::Damaged(format!("answer: {error}"))))
+        decode_response(&response).map_err(|error| {
+            AttemptError::Failed(StoreError::Damaged(format!("response: {error}")))
+        })
     }
 
     /// Replaces the folder names in a call with their stored forms.

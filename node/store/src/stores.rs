@@ -207,7 +207,7 @@ impl Stores {
         }
         match self.inner.peers.state(node, store, STATE_TIMEOUT).await? {
             StoreResponse::State(state) => Ok(state),
-            _ => Err(LinkError::Refused(node, "a wrong answer".into())),
+            _ => Err(LinkError::Refused(node, "unexpected response".into())),
         }
     }
 
@@ -319,7 +319,7 @@ impl Stores {
         stores.dedup();
         match stores.as_slice() {
             [only] => Ok(*only),
-            _ => Err(Refusal::Limit("one store in a request".into())),
+            _ => Err(Refusal::Limit("one store per request".into())),
         }
     }
 

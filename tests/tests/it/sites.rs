@@ -219,7 +219,7 @@ fn two_sites_serve_users_locally_and_survive_wan_partition() {
     let remote_login_error =
         NodeEndpoint::for_node(&cluster, 4).unwrap().imap("bob", TIMEOUT).err().unwrap();
     assert!(
-        format!("{remote_login_error:#}").contains("is out of reach: the line"),
+        format!("{remote_login_error:#}").contains("is unreachable: no connection"),
         "{remote_login_error:#}"
     );
     load.wait_for(100, TIMEOUT).unwrap();

@@ -149,7 +149,7 @@ async fn fake_cluster_is_detected_before_request_is_sent() {
     let proxied = with_addresses(&code, addresses);
     let error = fixture.join(&proxied).await.unwrap_err();
     assert_eq!(error, JoinError::OtherCluster(proxy.address.to_string()));
-    assert!(error.to_string().contains("nothing was told"));
+    assert!(error.to_string().contains("no data was sent"));
     assert!(fake.join_handler.requests.lock().is_empty());
     // The node still joins if the real member is among the addresses.
     fixture.join_handler.invite(&code, InviteState::Open);

@@ -15,7 +15,7 @@ use crate::{
     link::Peer,
 };
 
-pub(super) const VAULT_KEY: &[u8] = b"the key of the vault, not for strangers";
+pub(super) const VAULT_KEY: &[u8] = b"the key of the vault, not for outsiders";
 
 #[derive(Clone)]
 pub(super) enum InviteState {

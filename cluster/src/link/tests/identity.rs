@@ -85,7 +85,7 @@ async fn certificate_from_foreign_ca_is_refused() {
         node
     };
     // The impostor itself detects that node 1 belongs to another cluster.
-    assert_impostor_rejected("own authority", own_authority, "not of an authority").await;
+    assert_impostor_rejected("own authority", own_authority, "not issued by a CA").await;
     let trusts_both = async |context: &ImpostorContext<'_>| {
         let own = authority();
         let node = NodeBuilder::new(&own).build(2).await;
@@ -93,12 +93,8 @@ async fn certificate_from_foreign_ca_is_refused() {
         node.links.set_ca_certificates(both.to_vec()).unwrap();
         node
     };
-    assert_impostor_rejected(
-        "own authority, believes both",
-        trusts_both,
-        "does not trust the authority",
-    )
-    .await;
+    assert_impostor_rejected("own authority, believes both", trusts_both, "does not trust the CA")
+        .await;
     let own_authority_real_key = async |context: &ImpostorContext<'_>| {
         let own = authority();
         let node =
@@ -110,7 +106,7 @@ async fn certificate_from_foreign_ca_is_refused() {
     assert_impostor_rejected(
         "stolen key, own authority",
         own_authority_real_key,
-        "does not trust the authority",
+        "does not trust the CA",
     )
     .await;
 }
@@ -119,8 +115,7 @@ async fn certificate_from_foreign_ca_is_refused() {
 async fn certificate_for_unpinned_key_is_refused() {
     let other_key =
         async |context: &ImpostorContext<'_>| NodeBuilder::new(context.authority).build(2).await;
-    assert_impostor_rejected("another key", other_key, "does not know this node's number or key")
-        .await;
+    assert_impostor_rejected("another key", other_key, "know this node's ID or key").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -130,7 +125,7 @@ async fn unlisted_node_is_refused_until_listed() {
     let new = NodeBuilder::new(&authority).build(9).await;
     new.links.set_peers(vec![nodes[0].peer()]);
     let problem = new.wait_for_link_error(NodeId(1)).await;
-    assert!(problem.contains("may be older"), "{problem}");
+    assert!(problem.contains("may be out of date"), "{problem}");
     nodes[0].links.set_peers(vec![new.peer()]);
     wait_until("the new node to be let in", || new.links.peers()[0].reachable).await;
     new.request(NodeId(1), b"x").await.unwrap();
@@ -143,7 +138,10 @@ async fn wrong_node_at_peer_address_is_rejected() {
     let confused = Peer { addresses: nodes[2].peer().addresses, ..nodes[1].peer() };
     nodes[0].links.set_peers(vec![confused]);
     let problem = nodes[0].wait_for_link_error(NodeId(2)).await;
-    assert!(problem.contains("not known here") || problem.contains("it is node 3"), "{problem}");
+    assert!(
+        problem.contains("not yet known") || problem.contains("it identifies as node 3"),
+        "{problem}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -154,9 +152,9 @@ async fn connections_close_when_pinned_key_changes() {
     let other = NodeKey::generate().unwrap().public_key_hash();
     nodes[0].links.set_peers(vec![Peer { key: other, ..nodes[1].peer() }]);
     let problem = nodes[1].wait_for_link_error(NodeId(1)).await;
-    assert!(problem.contains("number or key"), "{problem}");
+    assert!(problem.contains("ID or key"), "{problem}");
     let problem = nodes[0].wait_for_link_error(NodeId(2)).await;
-    assert!(problem.contains("its key is not the one"), "{problem}");
+    assert!(problem.contains("its key does not match"), "{problem}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

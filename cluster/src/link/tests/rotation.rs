@@ -125,7 +125,7 @@ async fn node_that_missed_rotation_needs_new_certificate() {
     nodes[0].links.set_peers(vec![offline.peer()]);
     offline.links.set_peers(vec![nodes[0].peer()]);
     let problem = offline.wait_for_link_error(NodeId(1)).await;
-    assert!(problem.contains("authority"), "{problem}");
+    assert!(problem.contains(" CA "), "{problem}");
     trust_cas(&offline, &[&new]);
     offline.links.set_certificate(issue_certificate(&new, &offline)).unwrap();
     wait_until("it to be back", || offline.links.peers()[0].reachable).await;

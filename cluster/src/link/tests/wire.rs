@@ -136,7 +136,7 @@ async fn hello_with_wrong_version_or_node_is_refused_with_reason() {
     let cases = [
         (Hello { version: 9, ..greeting() }, "version 9"),
         (Hello { to: 7, ..greeting() }, "this is node 2"),
-        (Hello { from: 7, ..greeting() }, "you are node 1"),
+        (Hello { from: 7, ..greeting() }, "the peer is node 1"),
         (Hello { class: 77, ..greeting() }, "class 77"),
     ];
     for (greeting, reason) in cases {

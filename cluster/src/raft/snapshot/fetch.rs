@@ -61,12 +61,14 @@ impl SnapshotTransfers {
             wire::from_bytes(&response)?;
         self.check_installable(&files, schema)?;
         if index < min_index {
-            return Err(format!("its copy ends with entry {index}, {min_index} is needed"));
+            return Err(format!(
+                "its snapshot ends at entry {index}, but entry {min_index} is required"
+            ));
         }
         let applied = AppliedPosition { index, opaque };
         let (last, _) =
             codec::decode_position(Some(&applied)).map_err(|error| error.to_string())?;
-        let last = last.ok_or("the copy is empty")?;
+        let last = last.ok_or("the snapshot is empty")?;
         let dir = inner.dir.join(receive::INCOMING_DIR);
         let incoming = self.download_files(source, &dir, id, (files, applied.clone())).await?;
         receive::verify_and_rename(self, &incoming).await?;
@@ -82,7 +84,7 @@ impl SnapshotTransfers {
         (files, applied): (Vec<SnapshotFile>, AppliedPosition),
     ) -> Result<IncomingSnapshot, String> {
         let (io, group) = (&self.inner.io, self.inner.group);
-        let failed = |error: std::io::Error| format!("the copy cannot be kept here: {error}");
+        let failed = |error: std::io::Error| format!("cannot store the snapshot: {error}");
         let (into, wanted) = (dir.to_owned(), files.clone());
         let prepared = io.run(move |disk| receive::open_files(disk, into, id, &wanted));
         let (opened, mut received) = prepared.await.map_err(failed)?;
@@ -99,7 +101,11 @@ impl SnapshotTransfers {
                 io.rate.acquire(len).await;
                 let data = source.call(SnapshotRequest::Read(read)).await?;
                 if data.len() as u64 != len {
-                    return Err(format!("{} bytes of {} came, not {len}", data.len(), info.name));
+                    return Err(format!(
+                        "received {} bytes of {}, expected {len}",
+                        data.len(),
+                        info.name
+                    ));
                 }
                 let write = move |_: &dyn Disk| file.write_at(&data, offset);
                 io.run(write).await.map_err(failed)?;
@@ -125,7 +131,7 @@ impl SnapshotTransfers {
         let installed = self.inner.machine.run(install).await.map_err(|error| error.to_string())?;
         match installed.map_err(|error| error.to_string())? {
             Some(position) if position == applied => Ok(()),
-            _ => Err("the copy is not the one that was offered".into()),
+            _ => Err("the snapshot does not match the offered snapshot".into()),
         }
     }
 }

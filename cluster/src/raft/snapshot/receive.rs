@@ -65,7 +65,7 @@ impl SnapshotTransfers {
 }
 
 fn storage_error(error: io::Error) -> String {
-    format!("the copy cannot be kept here: {error}")
+    format!("cannot store the snapshot: {error}")
 }
 
 /// Returns a file's name during the transfer. The name is stable, so that a restarted process finds
@@ -81,7 +81,7 @@ async fn handle_begin(
     begin: BeginRequest,
 ) -> Result<Bytes, String> {
     if begin.term < term {
-        return Err(format!("term {} is over, it is {term}", begin.term));
+        return Err(format!("term {} is stale; the current term is {term}", begin.term));
     }
     transfers.check_installable(&begin.files, begin.schema)?;
     let applied = AppliedPosition { index: begin.index, opaque: begin.opaque };
@@ -126,12 +126,13 @@ impl SnapshotTransfers {
         schema: u32,
     ) -> Result<(), String> {
         if files.len() > MAX_FILES || !files.iter().all(SnapshotFile::has_safe_name) {
-            return Err("the copy has impossible files".into());
+            return Err("the snapshot has an invalid file list".into());
         }
         let known = self.inner.machine.schema.known;
         match schema > known {
             true => Err(format!(
-                "the copy needs {schema} schema steps, {known} are known here until this node is updated"
+                "the snapshot requires schema version {schema}, but this node supports only \
+                 version {known} until it is updated"
             )),
             false => Ok(()),
         }
@@ -165,8 +166,9 @@ pub(super) fn open_files(
     let total = files.iter().fold(0, |total: u64, file| total.saturating_add(file.size));
     let needed = missing.saturating_add(total.saturating_mul(2));
     if free < needed.saturating_add(MIN_FREE_SPACE) {
-        let text =
-            format!("a copy needs {needed} more bytes until it is installed: {free} are free");
+        let text = format!(
+            "installing the snapshot requires {needed} more bytes, but only {free} are free"
+        );
         return Err(io::Error::new(io::ErrorKind::StorageFull, text));
     }
     Ok((opened, received))
@@ -179,7 +181,7 @@ async fn handle_chunk(
 ) -> Result<Bytes, String> {
     let mut slot = transfers.inner.incoming.lock().await;
     let Some(incoming) = slot.as_mut().filter(|incoming| incoming.id == chunk.snapshot_id) else {
-        return Err("the copy is not expected here".into());
+        return Err("this node is not expecting the snapshot".into());
     };
     let number = chunk.file as usize;
     let (Some(info), Some(file), Some(received)) = (
@@ -187,11 +189,13 @@ async fn handle_chunk(
         incoming.opened.get(number).cloned(),
         incoming.received.get_mut(number),
     ) else {
-        return Err("the copy has no such file".into());
+        return Err("the snapshot has no such file".into());
     };
     let end = chunk.offset.saturating_add(chunk.data.len() as u64);
     if chunk.offset > *received || end > info.size {
-        return Err(format!("the part does not follow on the {received} bytes that are here"));
+        return Err(format!(
+            "the chunk does not continue from the {received} bytes already received"
+        ));
     }
     let write = move |_: &dyn Disk| file.write_at(&chunk.data, chunk.offset);
     transfers.inner.io.run(write).await.map_err(storage_error)?;
@@ -210,7 +214,7 @@ async fn handle_end(
 ) -> Result<Bytes, String> {
     let mut slot = transfers.inner.incoming.lock().await;
     let Some(incoming) = slot.take_if(|incoming| incoming.id == end.snapshot_id) else {
-        return Err("the copy is not expected here".into());
+        return Err("this node is not expecting the snapshot".into());
     };
     // The lock stays held, so that no other snapshot uses the directory until this one is
     // installed.
@@ -226,7 +230,7 @@ async fn handle_end(
     let vote = Vote { leader_id: LeaderId { term: end.term, node_id: from.0 }, committed: true };
     let raft = raft.read().clone();
     let installed = raft.install_full_snapshot(vote, snapshot).await;
-    let response = installed.map_err(|fatal| format!("the copy cannot be installed: {fatal}"))?;
+    let response = installed.map_err(|fatal| format!("cannot install the snapshot: {fatal}"))?;
     let Vote { leader_id, committed } = response.vote;
     wire::to_bytes(&EndResponse { term: leader_id.term, node: leader_id.node_id, committed })
 }
@@ -242,12 +246,15 @@ pub(super) async fn verify_and_rename(
         incoming.files.iter().zip(&incoming.opened).zip(&incoming.received)
     {
         if *received != info.size {
-            return Err(format!("{received} bytes of {} are here, not {}", info.name, info.size));
+            return Err(format!(
+                "received {received} bytes of {}, expected {}",
+                info.name, info.size
+            ));
         }
         let synced = file.clone();
         bulk.run(move |_| synced.sync_data()).await.map_err(storage_error)?;
         if bulk.hash(file.clone(), info.size).await.map_err(storage_error)? != info.hash {
-            return Err(format!("{} is not what was sent", info.name));
+            return Err(format!("{} does not match the file that was sent", info.name));
         }
     }
     let (dir, id) = (transfers.inner.dir.join(INCOMING_DIR), incoming.id);

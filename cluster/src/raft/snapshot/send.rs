@@ -107,7 +107,7 @@ impl SnapshotTransfers {
         let EndResponse { term, node, committed } =
             wire::from_bytes(&end_response).map_err(retry_later)?;
         let leader_id = LeaderId { term, node_id: node };
-        tracing::info!(target: "operation", group = group.0, node = to.0, "a copy is installed");
+        tracing::info!(target: "operation", group = group.0, node = to.0, "snapshot installed");
         Ok(SnapshotResponse::new(Vote { leader_id, committed }))
     }
 
@@ -173,9 +173,9 @@ impl SnapshotTransfers {
         let snapshot = self.inner.outgoing.lock().await.current.clone();
         let snapshot = snapshot
             .filter(|snapshot| snapshot.id == read.snapshot_id)
-            .ok_or("the copy is gone")?;
+            .ok_or("the snapshot no longer exists")?;
         *snapshot.last_used.lock() = io.env.clock.monotonic();
-        let file = snapshot.files.get(read.file as usize).ok_or("the copy has no such file")?;
+        let file = snapshot.files.get(read.file as usize).ok_or("the snapshot has no such file")?;
         let (offset, len) = (read.offset, (read.len as usize).min(CHUNK_SIZE));
         let path = snapshot.snapshot_dir.dir.join(&file.name);
         let bytes = io.run(move |disk| {
@@ -203,7 +203,7 @@ impl SnapshotTransfers {
         inner.machine.set_cached_snapshot(None)?;
         let free = (0..OUTGOING_SLOTS)
             .find(|slot| slots.in_use.get(*slot).is_none_or(|used| used.strong_count() == 0));
-        let slot = free.ok_or_else(|| io::Error::other("older copies are still being sent"))?;
+        let slot = free.ok_or_else(|| io::Error::other("older snapshots are still being sent"))?;
         let snapshot = Arc::new(self.build(slot).await?);
         if let Some(used) = slots.in_use.get_mut(slot) {
             *used = Arc::downgrade(&snapshot);

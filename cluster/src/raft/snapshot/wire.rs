@@ -131,10 +131,10 @@ impl SnapshotRequest {
     }
 
     pub(crate) fn decode(mut bytes: Bytes) -> Result<Self, String> {
-        let short = |_| "a question about a copy is cut short".to_owned();
+        let short = |_| "the snapshot request is truncated".to_owned();
         let version = bytes.try_get_u8().map_err(short)?;
         if version != VERSION {
-            return Err(format!("version {version} of questions about copies is not known here"));
+            return Err(format!("unsupported snapshot request version {version}"));
         }
         match bytes.try_get_u8().map_err(short)? {
             BEGIN => {
@@ -152,7 +152,7 @@ impl SnapshotRequest {
                 offset: bytes.try_get_u64_le().map_err(short)?,
                 data: bytes,
             })),
-            kind => Err(format!("questions of kind {kind} about copies are not known here")),
+            kind => Err(format!("unsupported snapshot request type {kind}")),
         }
     }
 
@@ -168,7 +168,7 @@ impl SnapshotRequest {
     }
 }
 
-const MALFORMED: &str = "a question or answer about a copy is damaged";
+const MALFORMED: &str = "malformed snapshot request or response";
 
 pub(super) fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     postcard::from_bytes(bytes).map_err(|_| MALFORMED.into())

@@ -60,7 +60,9 @@ pub(super) fn scan(
 }
 
 fn damaged(name: &str, at: u64) -> BodyLogError {
-    BodyLogError::Damaged(format!("{name} at {at}: not a record, but what follows had been synced"))
+    BodyLogError::Damaged(format!(
+        "{name} at {at}: invalid record before data that was already synced"
+    ))
 }
 
 /// Returns the consecutive records from the start of the file, and the offset at which they end.

@@ -59,7 +59,7 @@ async fn run(shared: Arc<Shared>, mut jobs: mpsc::UnboundedReceiver<WriteJob>) {
 /// Writes and syncs a batch. Either all of its bodies are added to the index or none.
 fn write(shared: &Shared, batch: &[WriteJob]) -> Result<(), BodyLogError> {
     if shared.failed.load(Ordering::SeqCst) {
-        return Err(BodyLogError::Storage("a sync failed earlier; restart the node".into()));
+        return Err(BodyLogError::Storage("an earlier sync failed; restart the node".into()));
     }
     let (number, file) = current_file(shared)?;
     let mut end = file.length;

@@ -43,7 +43,7 @@ macro_rules! expect {
 }
 
 fn unexpected_response() -> EmailError {
-    StoreError::Unavailable("the store gave a wrong answer".into()).into()
+    StoreError::Unavailable("unexpected response from the store".into()).into()
 }
 
 impl Emails {
@@ -146,7 +146,9 @@ impl Emails {
 
     async fn call(&self, request: Request) -> EmailResult<EmailResponse> {
         if self.stores.level() < Request::EMAILS_LEVEL {
-            return Err(StoreError::Unreachable("not all nodes are updated yet".into()).into());
+            return Err(
+                StoreError::Unreachable("not all nodes have been updated yet".into()).into()
+            );
         }
         match self.stores.request(request).await? {
             Response::Emails(response) => Ok(*response),

@@ -136,7 +136,7 @@ impl FullTextQuery {
     }
 
     fn phrases(&self) -> Result<Vec<Phrase>, Refusal> {
-        let too_long = || Refusal::Limit("words of a search".into());
+        let too_long = || Refusal::Limit("words in a search".into());
         if self.text.len() > Self::MAX_BYTES {
             return Err(too_long());
         }

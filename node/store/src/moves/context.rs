@@ -165,7 +165,9 @@ impl MoveContext {
     /// Checks whether the driver may continue. It is called between chunks.
     pub(super) fn check_continue(&self) -> Result<(), MoveInterruption> {
         if !(self.is_owner)() {
-            return Err(MoveInterruption::Transient("the store is led by another node now".into()));
+            return Err(MoveInterruption::Transient(
+                "another node is now the leader of the store".into(),
+            ));
         }
         match self.registry.status(self.request.id) {
             MoveStatus::Pending | MoveStatus::Unknown => Ok(()),
@@ -183,6 +185,7 @@ impl MoveContext {
 }
 
 pub(super) fn unexpected(response: &Response) -> MoveInterruption {
-    tracing::error!(target: "error", answer = ?response, "a store answered a step of a move with something else");
-    MoveInterruption::Permanent("a store gave an answer of another kind".into())
+    tracing::debug!(target: "debug", ?response, "unexpected response");
+    tracing::error!(target: "error", "unexpected response from a store during a mailbox move");
+    MoveInterruption::Permanent("unexpected response from a store".into())
 }

@@ -505,9 +505,13 @@ impl<'a> MailboxCopier<'a> {
         let equal = digests.iter().all(|(in_source, in_target)| in_source == in_target)
             && (state, &folders) == (in_target, &target_folders);
         if self.frozen && !(equal && self.emails_are_equal().await?) {
-            tracing::error!(target: "error", mailbox = ?self.context.request.mailbox, ?state, there = ?in_target,
-                "a moved mailbox differs from the original");
-            return Err(MoveInterruption::Permanent("the copy differs from the mailbox".into()));
+            tracing::error!(target: "error", mailbox = %self.context.request.mailbox.0,
+                items = state.usage.items, bytes = state.usage.bytes,
+                target_items = in_target.usage.items, target_bytes = in_target.usage.bytes,
+                "the copy of a moved mailbox differs from the original");
+            return Err(MoveInterruption::Permanent(
+                "the copy differs from the original mailbox".into(),
+            ));
         }
         for (in_source, in_target) in digests {
             let in_target: HashSet<_> =

@@ -144,7 +144,7 @@ impl MoveDriver {
                 }
             };
         }
-        self.fail_transiently("the move is being driven elsewhere".into())
+        self.fail_transiently("the move is already running elsewhere".into())
     }
 
     fn fail_transiently<T>(&self, cause: String) -> Result<T, MoveError> {
@@ -158,8 +158,8 @@ impl MoveDriver {
         cause: String,
     ) -> Result<MoveStatus, MoveError> {
         let request = &self.context.request;
-        tracing::error!(target: "error", mailbox = ?request.mailbox, from = request.from.0, to = request.to.0,
-            reason = ?cause, "the move of a mailbox failed");
+        tracing::error!(target: "error", mailbox = %request.mailbox.0, from = request.from.0, to = request.to.0,
+            reason = ?cause, "mailbox move failed");
         if reason.is_some() {
             return self.fail_transiently(cause);
         }
@@ -177,9 +177,9 @@ impl MoveDriver {
         reason: Option<&str>,
     ) -> Result<NextAction, MoveInterruption> {
         match status {
-            MoveStatus::Unknown => {
-                Err(MoveInterruption::Transient("the directory does not know the move".into()))
-            }
+            MoveStatus::Unknown => Err(MoveInterruption::Transient(
+                "the move is not in the configuration database".into(),
+            )),
             MoveStatus::Pending => self.copy_and_switch().await.map(NextAction::Continue),
             MoveStatus::Moved => self.finish().await,
             MoveStatus::Aborting | MoveStatus::Aborted => self.roll_back(status, reason).await,
@@ -293,8 +293,8 @@ impl MoveDriver {
         self.record_frozen_time();
         context.update_progress(|progress| progress.phase = MovePhase::CleaningUp);
         self.erase().await?;
-        tracing::info!(target: "operation", mailbox = ?request.mailbox, from = request.from.0, to = request.to.0,
-            "a mailbox was moved");
+        tracing::info!(target: "operation", mailbox = %request.mailbox.0, from = request.from.0, to = request.to.0,
+            "mailbox moved");
         Ok(NextAction::End(MoveOutcome::Moved))
     }
 
@@ -308,7 +308,8 @@ impl MoveDriver {
         }
         if home == Some(request.from) {
             return Err(MoveInterruption::Transient(format!(
-                "the directory names store {} again, which has only an old copy of the mailbox",
+                "the configuration database points to store {} again, which has only an outdated \
+                 copy of the mailbox",
                 request.from.0
             )));
         }
@@ -461,9 +462,9 @@ pub(super) enum NextAction {
 /// Returns an error if the directory lists a move as pending although the source has finished it.
 fn reject_if_pending(status: MoveStatus) -> Result<MoveStatus, MoveInterruption> {
     match status {
-        MoveStatus::Pending => {
-            Err(MoveInterruption::Permanent("the source says that this move is over".into()))
-        }
+        MoveStatus::Pending => Err(MoveInterruption::Permanent(
+            "the source store reports that this move has already ended".into(),
+        )),
         other => Ok(other),
     }
 }

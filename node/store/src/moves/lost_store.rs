@@ -43,9 +43,10 @@ impl MoveDriver {
             return self.clean_up_ownerless(from, to).await;
         }
         let surviving = match (from, to) {
-            (true, true) => {
-                SurvivingCopy::Partial(format!("so was store {}: it begins anew", request.to.0))
-            }
+            (true, true) => SurvivingCopy::Partial(format!(
+                "store {} was also lost, so the mailbox is recreated empty",
+                request.to.0
+            )),
             (true, false) => self.handle_lost_source(status).await?,
             (false, _) => self.handle_lost_target(status).await?,
         };
@@ -55,7 +56,7 @@ impl MoveDriver {
             SurvivingCopy::Complete => {
                 self.mark_failed(
                     status,
-                    format!("store {} was lost; the mailbox is whole", lost.0),
+                    format!("store {} was lost; the mailbox is intact", lost.0),
                 )
                 .await?;
                 return Ok(NextAction::End(MoveOutcome::NotMoved));
@@ -63,7 +64,7 @@ impl MoveDriver {
             SurvivingCopy::Partial(text) => (text, false),
             SurvivingCopy::Inactive(text) => (text, true),
         };
-        let text = format!("store {} was lost while the mailbox was moving: {text}", lost.0);
+        let text = format!("store {} was lost during the mailbox move: {text}", lost.0);
         // The administrators are notified before `Salvage` activates the surviving copy, because the
         // lost data cannot be determined afterwards.
         context.registry.notify_admins(request.mailbox, text.clone()).await;
@@ -126,7 +127,8 @@ impl MoveDriver {
             DepartureState::Detached => {
                 let (items, _) = self.contents(request.from).await?;
                 self.inactive_copy(format!(
-                    "store {} still had {items} messages, which are in use again; what came or changed since is missing",
+                    "store {} still had {items} messages, which are available again; later \
+                     messages and changes are missing",
                     request.from.0
                 ))
             }
@@ -150,13 +152,14 @@ impl MoveDriver {
         }
         if status != MoveStatus::Aborted {
             return Err(MoveInterruption::Transient(format!(
-                "store {} is lost, and the mailbox has begun anew in store {}; store {} has what it was before it moved until the move is cancelled",
+                "store {} is lost, and the mailbox has been recreated in store {}; store {} \
+                 keeps the contents from before the move until the move is cancelled",
                 request.to.0, home.0, request.from.0
             )));
         }
         context.repeat_until_done(request.from, MoveStep::Erase { id: request.id }).await?;
         Ok(SurvivingCopy::Partial(format!(
-            "what store {} had of it was thrown away",
+            "the old copy in store {} was discarded",
             request.from.0
         )))
     }
@@ -167,8 +170,11 @@ impl MoveDriver {
         status: MoveStatus,
     ) -> Result<SurvivingCopy, MoveInterruption> {
         let (context, request) = (&self.context, &self.context.request);
-        let nothing =
-            || SurvivingCopy::Partial("nothing of it had been copied: it begins anew".into());
+        let nothing = || {
+            SurvivingCopy::Partial(
+                "nothing had been copied yet, so the mailbox is recreated empty".into(),
+            )
+        };
         let arrival =
             match context.export(request.to, ExportRequest::Arrival { id: request.id }).await {
                 Ok(ExportResponse::Arrival(arrival)) => arrival,
@@ -193,13 +199,14 @@ impl MoveDriver {
         if arrival.state == ArrivalState::Dropping && self.was_recreated().await? {
             context.repeat_until_done(request.to, MoveStep::Drop { id: request.id }).await?;
             return Ok(SurvivingCopy::Partial(format!(
-                "it has begun anew in store {}, which threw away the {items} messages that it had",
+                "the mailbox was recreated in store {}, which discarded the {items} messages \
+                 that it had",
                 request.to.0
             )));
         }
         let missing = describe_missing(&arrival, &folders);
         self.inactive_copy(format!(
-            "store {} had {items} messages, which are in use now; {missing}",
+            "store {} had {items} messages, which are now available; {missing}",
             request.to.0
         ))
     }
@@ -215,13 +222,14 @@ impl MoveDriver {
         let (context, request) = (&self.context, &self.context.request);
         if status != MoveStatus::Aborting {
             return Err(MoveInterruption::Transient(format!(
-                "store {} is lost, and the mailbox has begun anew in store {}; store {} has {items} messages of the old one until the move is cancelled",
+                "store {} is lost, and the mailbox has been recreated in store {}; store {} \
+                 keeps {items} messages of the old mailbox until the move is cancelled",
                 request.from.0, home.0, request.to.0
             )));
         }
         context.repeat_until_done(request.to, MoveStep::Drop { id: request.id }).await?;
         Ok(SurvivingCopy::Partial(format!(
-            "{items} messages of it in store {} were thrown away",
+            "{items} messages of the mailbox in store {} were discarded",
             request.to.0
         )))
     }
@@ -258,7 +266,8 @@ impl MoveDriver {
         match self.context.registry.level() {
             MoveStep::SALVAGE_LEVEL.. => Ok(SurvivingCopy::Inactive(text)),
             _ => Err(MoveInterruption::Transient(
-                "what is left of the mailbox can be used as soon as all nodes run this version"
+                "the remaining contents of the mailbox become available when all nodes run this \
+                 version"
                     .into(),
             )),
         }
@@ -276,17 +285,17 @@ fn describe_missing(arrival: &Arrival, folders: &[FolderState]) -> String {
     };
     let names: Vec<&str> =
         folders.iter().filter(is_incomplete).map(|folder| folder.folder.name.as_str()).collect();
-    let last = "what came or changed in the last moments is missing";
+    let last = "the most recent messages and changes are missing";
     match names.split_at_checked(MAX_LISTED_FOLDERS) {
         _ if folders.is_empty() => "no folder had been copied".into(),
         _ if names.is_empty() => last.into(),
         Some((first, rest)) if !rest.is_empty() => {
             format!(
-                "not copied whole: {} and {} other folders; {last}",
+                "incompletely copied: {} and {} other folders; {last}",
                 first.join(", "),
                 rest.len()
             )
         }
-        _ => format!("not copied whole: {}; {last}", names.join(", ")),
+        _ => format!("incompletely copied: {}; {last}", names.join(", ")),
     }
 }

@@ -37,15 +37,16 @@ impl MailboxReclaimer<'_> {
         }
         let step = MoveStep::Salvage { mailbox, lost: to };
         if let Response::Refused(refusal) = self.call(home, Request::Moving(step)).await? {
-            tracing::warn!(target: "warning", ?mailbox, store = home.0, %refusal, "a mailbox cannot come back");
+            tracing::warn!(target: "warning", mailbox = %mailbox.0, store = home.0, %refusal,
+                "cannot recover a mailbox from a lost store");
             return Ok(false);
         }
         let detail = match is_open {
-            true => "which goes on with an old copy that it still had",
-            false => "where it begins anew",
+            true => "which still had an old copy of it",
+            false => "where it is recreated empty",
         };
         let text =
-            format!("store {} was lost; the mailbox is in store {} now, {detail}", lost.0, home.0);
+            format!("store {} was lost; the mailbox is now in store {}, {detail}", lost.0, home.0);
         self.registry.notify_admins(mailbox, text).await;
         Ok(true)
     }

@@ -57,7 +57,7 @@ pub enum MoveTransition {
 pub enum TransitionError {
     /// The directory has no quorum, so the transition may or may not have been recorded. It is safe
     /// to retry.
-    #[error("the directory cannot be changed at the moment: {0}")]
+    #[error("the configuration database cannot be changed at the moment: {0}")]
     Unavailable(String),
     /// The transition is impossible, for example because the target store has been removed.
     #[error("{0}")]

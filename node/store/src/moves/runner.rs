@@ -294,8 +294,8 @@ impl MoveRunner {
                     .get(&request.id)
                     .filter(|backoff| backoff.progress.items >= progress.items);
                 let retries = before.map_or(0, |backoff| backoff.retries.saturating_add(1));
-                tracing::warn!(target: "warning", mailbox = ?request.mailbox, from = request.from.0,
-                    to = request.to.0, reason = ?reason, "the move of a mailbox waits");
+                tracing::warn!(target: "warning", mailbox = %request.mailbox.0, from = request.from.0,
+                    to = request.to.0, reason = ?reason, "mailbox move deferred");
                 let until = now + BACKOFF.delay(retries);
                 waiting.insert(request.id, RetryState { until, retries, store_lost, progress });
             }

@@ -65,7 +65,9 @@ impl ChunkedTransfers {
             let new = IncomingTransfer { total: transfer.total, bytes: Vec::new(), last_used: now };
             buffers.incoming.insert(key, new);
         }
-        let Some(incoming) = buffers.incoming.get_mut(&key) else { return Err("no room".into()) };
+        let Some(incoming) = buffers.incoming.get_mut(&key) else {
+            return Err("no buffer is available for the transfer".into());
+        };
         incoming.last_used = now;
         let received = incoming.bytes.len() as u64;
         if offset == received && bytes.len() as u64 <= incoming.total - received {
@@ -135,10 +137,10 @@ impl TransferBuffers {
         let outgoing: u64 =
             self.outgoing.values().map(|transfer| transfer.bytes.len() as u64).sum();
         if more > MAX_TRANSFER_BYTES {
-            return Err(format!("{more} bytes are too many"));
+            return Err(format!("chunked transfer of {more} bytes is too large"));
         }
         if count >= MAX_TRANSFERS_PER_NODE || incoming + outgoing + more > MAX_BUFFERED_BYTES {
-            return Err("too many large requests at a time".into());
+            return Err("too many concurrent chunked transfers".into());
         }
         Ok(())
     }
@@ -170,7 +172,7 @@ mod tests {
     fn transfers_are_bounded_and_expire() {
         let transfers = ChunkedTransfers::default();
         let huge = TransferHandle { id: 1, total: MAX_TRANSFER_BYTES + 1 };
-        assert!(transfers.receive_chunk(ME, huge, 0, b"", NOW).unwrap_err().contains("too many"));
+        assert!(transfers.receive_chunk(ME, huge, 0, b"", NOW).unwrap_err().contains("too large"));
         for id in 0..2 {
             let transfer = TransferHandle { id, total: MAX_TRANSFER_BYTES };
             assert_eq!(transfers.receive_chunk(ME, transfer, 0, b"x", NOW), Ok(1));

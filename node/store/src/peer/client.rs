@@ -96,7 +96,7 @@ impl PeerClient {
             response => response,
         };
         match response {
-            Ok(StoreResponse::Chunked(_)) => Err(protocol_error(to, "a parcel in a parcel")),
+            Ok(StoreResponse::Chunked(_)) => Err(protocol_error(to, "nested chunked transfer")),
             Ok(response) => Ok(response),
             // The peer processed the request, so an undecodable response is treated as a lost one.
             Err(text) => Err(LinkError::Lost(to, text)),
@@ -152,7 +152,7 @@ impl PeerClient {
             BulkResponse::Bytes(bytes) => Ok(Some(bytes)),
             BulkResponse::Chunked(transfer) => self.fetch_chunked(from, transfer).await.map(Some),
             BulkResponse::Missing => Ok(None),
-            _ => Err(protocol_error(from, "no body in the answer")),
+            _ => Err(protocol_error(from, "the response contains no body")),
         }
     }
 
@@ -166,11 +166,11 @@ impl PeerClient {
             let request = BulkRequest::PutChunk { transfer, offset: offset as u64, bytes: chunk };
             let received = match self.bulk_request(to, &request).await? {
                 BulkResponse::Received(received) => usize::try_from(received).unwrap_or(usize::MAX),
-                _ => return Err(protocol_error(to, "no number in the answer")),
+                _ => return Err(protocol_error(to, "the response contains no transfer ID")),
             };
             stalled_attempts = if received > offset { 0 } else { stalled_attempts + 1 };
             if received > bytes.len() || stalled_attempts >= MAX_ATTEMPTS {
-                return Err(protocol_error(to, "a part was not taken"));
+                return Err(protocol_error(to, "a chunk was rejected"));
             }
             offset = received;
         }
@@ -183,7 +183,7 @@ impl PeerClient {
         transfer: TransferHandle,
     ) -> Result<Bytes, LinkError> {
         if transfer.total > MAX_TRANSFER_BYTES {
-            return Err(protocol_error(from, "a long answer is too long"));
+            return Err(protocol_error(from, "the chunked response is too long"));
         }
         let mut bytes: Vec<u8> = Vec::new();
         loop {
@@ -192,14 +192,14 @@ impl PeerClient {
             match self.bulk_request(from, &request).await? {
                 BulkResponse::Bytes(chunk) if chunk.is_empty() => break,
                 BulkResponse::Bytes(chunk) => bytes.extend_from_slice(&chunk),
-                _ => return Err(LinkError::Lost(from, "a long answer was given up".into())),
+                _ => return Err(LinkError::Lost(from, "the chunked response was aborted".into())),
             }
             if bytes.len() as u64 > transfer.total {
-                return Err(protocol_error(from, "a long answer is longer than announced"));
+                return Err(protocol_error(from, "the chunked response is longer than announced"));
             }
         }
         if (bytes.len() as u64) < transfer.total {
-            return Err(protocol_error(from, "a long answer is shorter than announced"));
+            return Err(protocol_error(from, "the chunked response is shorter than announced"));
         }
         Ok(bytes.into())
     }

@@ -117,14 +117,14 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, String> {
 
 /// Decodes a message from the network. Allocation is bounded by the length of the input.
 pub(crate) fn decode<T: DeserializeOwned>(data: &[u8]) -> Result<T, String> {
-    let (version, rest) = data.split_first().ok_or("an empty message")?;
+    let (version, rest) = data.split_first().ok_or("empty message")?;
     if *version != VERSION {
-        return Err(format!("a message of unknown version {version}"));
+        return Err(format!("unsupported message version {version}"));
     }
     match postcard::take_from_bytes(rest) {
         Ok((value, [])) => Ok(value),
-        Ok((_, rest)) => Err(format!("{} bytes too many in a message", rest.len())),
-        Err(error) => Err(format!("a message cannot be read: {error}")),
+        Ok((_, rest)) => Err(format!("{} trailing bytes in a message", rest.len())),
+        Err(error) => Err(format!("malformed message: {error}")),
     }
 }
 
@@ -159,13 +159,13 @@ mod tests {
         let state = encode(&StoreRequest::State { store: GroupId(1) }).unwrap();
         let with = |extra: &[u8]| [&state[..], extra].concat();
         for (bytes, reason) in [
-            (Vec::new(), "an empty message"),
-            (vec![9, 0], "unknown version 9"),
-            (vec![VERSION, 200], "cannot be read"),
-            (with(b"x"), "1 bytes too many"),
-            (state[..state.len() - 1].to_vec(), "cannot be read"),
+            (Vec::new(), "empty message"),
+            (vec![9, 0], "unsupported message version 9"),
+            (vec![VERSION, 200], "malformed message"),
+            (with(b"x"), "1 trailing bytes"),
+            (state[..state.len() - 1].to_vec(), "malformed message"),
             // This call has a string whose declared length exceeds the message.
-            (vec![VERSION, 0, 1, 0, 0, 1, 0, 0xff, 0xff, 0xff, 0x7f], "cannot be read"),
+            (vec![VERSION, 0, 1, 0, 0, 1, 0, 0xff, 0xff, 0xff, 0x7f], "malformed message"),
         ] {
             let error = decode::<StoreRequest>(&bytes).unwrap_err();
             assert!(error.contains(reason), "{bytes:?}: {error}");

@@ -139,7 +139,10 @@ impl Store {
                 EmailFilter::FullText(..)
                     if text_matches.bodies.len() == FullTextQuery::MAX_CONDITIONS =>
                 {
-                    let limit = format!("{} conditions with words", FullTextQuery::MAX_CONDITIONS);
+                    let limit = format!(
+                        "{} full-text conditions in a filter",
+                        FullTextQuery::MAX_CONDITIONS
+                    );
                     return Ok(Err(Refusal::Limit(limit)));
                 }
                 EmailFilter::FullText(field, text) => {
@@ -153,7 +156,7 @@ impl Store {
                 }
                 // The number of header conditions is limited, because each may read every message.
                 EmailFilter::Header(..) if text_matches.items.len() == 4 => {
-                    return Ok(Err(Refusal::Limit("4 conditions with headers".into())));
+                    return Ok(Err(Refusal::Limit("4 header conditions in a filter".into())));
                 }
                 EmailFilter::Header(name, text) => {
                     let header = Query::Header(name.to_ascii_lowercase(), text.clone());

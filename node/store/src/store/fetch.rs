@@ -62,14 +62,15 @@ impl Store {
                 Ok(Some(body)) => body,
                 Ok(None) => continue,
                 Err(error) => {
-                    tracing::debug!(target: "debug", %error, ?hash, "a body was not fetched");
+                    tracing::debug!(target: "debug", %error, ?hash, "cannot fetch a message body");
                     continue;
                 }
             };
             let checked = fetched.clone();
             if !self.inner.env.blocking(move || matches_hash(hash, &checked)).await.unwrap_or(false)
             {
-                tracing::error!(target: "error", ?hash, %node, "another node sent a damaged body");
+                tracing::error!(target: "error", ?hash, %node,
+                    "another node sent a damaged message body");
                 continue;
             }
             if self.inner.group.is_stopped() {
@@ -81,7 +82,8 @@ impl Store {
             if let Err(error) = self.inner.bodies.put(hash, fetched.clone(), now).await {
                 // The failure is only logged, because the fetched body can still be returned to the
                 // reader.
-                tracing::error!(target: "error", ?hash, %error, "a fetched body cannot be stored");
+                tracing::error!(target: "error", ?hash, %error,
+                    "cannot store a fetched message body");
             } else {
                 self.inner.missing_bodies.remove(&hash, true);
             }
@@ -101,7 +103,8 @@ impl Store {
         match self.fetch_from_replicas(hash).await {
             Some(body) => {
                 let (store, what) = (self.inner.id.0, if damaged { "damaged" } else { "missing" });
-                tracing::error!(target: "error", store, ?hash, %error, "a {what} body was repaired from another replica");
+                tracing::error!(target: "error", store, ?hash, %error,
+                    "a {what} message body was repaired from another replica");
                 metrics::counter!("posthouse_store_repaired_bodies_total").increment(1);
                 Ok(body)
             }
@@ -204,7 +207,7 @@ async fn fetch_batch(store: &Store) -> bool {
     let missing_bodies = &store.inner.missing_bodies;
     if missing_bodies.begin_scan() {
         if let Err(error) = store.scan_for_missing().await {
-            tracing::warn!(target: "warning", %error, "bodies cannot be looked for");
+            tracing::warn!(target: "warning", %error, "cannot check for missing message bodies");
             missing_bodies.request_scan();
             return false;
         }
@@ -227,7 +230,8 @@ async fn fetch_batch(store: &Store) -> bool {
     let (succeeded, failed) = fetched;
     if failed > 0 && !store.other_replicas().is_empty() {
         tracing::warn!(target: "warning", store = store.inner.id.0, fetched = succeeded, missing = failed,
-            "bodies are missing here and cannot be fetched from other replicas now");
+            "message bodies are missing on this node and cannot currently be fetched from other \
+             replicas");
     }
     failed == 0
 }

@@ -202,7 +202,7 @@ impl Indexer {
             Err(error) => Some(error.to_string()),
         };
         if let Some(error) = &error {
-            tracing::warn!(target: "warning", ?mailbox, error, "mail cannot be indexed now");
+            tracing::warn!(target: "warning", mailbox = %mailbox.0, error, "full-text indexing deferred");
         }
         self.queue.advance(IndexTask::Done { again: true }, now);
         Ok(error.is_none())

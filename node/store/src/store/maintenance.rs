@@ -64,10 +64,10 @@ impl Store {
         self.scrub_inline(&mut scrub).await?;
         self.repair(&mut scrub).await;
         for (hash, reason) in &scrub.damaged {
-            tracing::error!(target: "error", ?hash, reason, "damaged body");
+            tracing::error!(target: "error", ?hash, reason, "damaged message body");
         }
         for hash in &scrub.missing {
-            tracing::error!(target: "error", ?hash, "missing body");
+            tracing::error!(target: "error", ?hash, "missing message body");
         }
         Ok(scrub)
     }
@@ -194,7 +194,7 @@ async fn run(store: Weak<Inner>) {
         }
         if since_scrub >= SCRUB_INTERVAL {
             since_scrub = Duration::ZERO;
-            log_failure("check of the database", store.check_database().await);
+            log_failure("database integrity check", store.check_database().await);
             // The scrub is skipped if the database is corrupt, because the replica is about to be
             // replaced together with its bodies.
             if store.damage().is_none() {
@@ -206,6 +206,6 @@ async fn run(store: Weak<Inner>) {
 
 fn log_failure(what: &str, outcome: Result<(), StoreError>) {
     if let Err(error) = outcome {
-        tracing::warn!(target: "warning", what, %error, "maintenance of the store failed");
+        tracing::warn!(target: "warning", what, %error, "store maintenance failed");
     }
 }

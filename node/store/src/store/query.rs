@@ -131,6 +131,6 @@ pub(crate) fn read_from_database(
             read::recoverable_items::execute(db, mailbox, query)
         }
         Request::Export(query) => export(db, query),
-        _ => Err(Refusal::Limit("not a reading request".into()).into()),
+        _ => Err(Refusal::Limit("not a read request".into()).into()),
     }
 }

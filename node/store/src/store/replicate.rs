@@ -79,7 +79,8 @@ impl Store {
             let stored = peers.stage(node, id, body, at).await;
             if let Err(error) = &stored {
                 metrics::counter!("posthouse_store_unstaged_bodies_total").increment(1);
-                tracing::debug!(target: "debug", store = id.0, %error, "a body was not sent");
+                tracing::debug!(target: "debug", store = id.0, %error,
+                    "cannot send a message body to a replica");
             }
             // The caller may already have a quorum and have stopped waiting.
             let _ = done.send(stored.is_ok());

@@ -57,7 +57,7 @@ impl Store {
         };
         for chunk in undecided.chunks(BATCH_SIZE) {
             if self.inner.env.clock.monotonic().saturating_sub(started) > TIME_LIMIT {
-                return Ok(Err(Refusal::Limit("time of a search".into())));
+                return Ok(Err(Refusal::Limit("search time".into())));
             }
             match self
                 .search_chunk(mailbox, folder, (&query, &body_matches), chunk.to_vec())
@@ -104,7 +104,7 @@ impl Store {
                 );
                 threads.await
             }
-            _ => Ok(Err(Refusal::Limit("nothing to put in order".into()))),
+            _ => Ok(Err(Refusal::Limit("no sort criteria".into()))),
         }
     }
 

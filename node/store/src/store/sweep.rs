@@ -51,7 +51,8 @@ impl Store {
             }
             let started = clock.monotonic();
             if let Err(error) = self.request(Request::Sweep).await {
-                tracing::debug!(target: "debug", store = self.inner.id.0, %error, "removed folders are erased later");
+                tracing::debug!(target: "debug", store = self.inner.id.0, %error,
+                    "purge of deleted folders deferred");
                 return;
             }
             // Pause for as long as the batch took, to leave time for other requests.

@@ -30,7 +30,7 @@ impl Stores {
             Response::Archive(ArchiveResponse::Volumes(found)) => {
                 Ok(found.into_iter().map(move |volume| Volume { store, ..volume }))
             }
-            other => Err(StoreError::Unavailable(format!("a wrong answer: {other:?}"))),
+            other => Err(StoreError::Unavailable(format!("unexpected response: {other:?}"))),
         };
         let mut all = Vec::new();
         for found in

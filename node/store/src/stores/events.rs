@@ -155,7 +155,8 @@ async fn feed(weak: Weak<Inner>, store: GroupId, _alive: Arc<()>) {
                 (request.epoch, request.next) = (response.epoch, response.next);
             }
             Err(reason) => {
-                tracing::debug!(target: "debug", store = store.0, reason, "no events of a store");
+                tracing::debug!(target: "debug", store = store.0, reason,
+                    "cannot fetch events from a store");
                 attempt += 1;
                 let clock = inner.env.clock.clone();
                 drop(inner);
@@ -180,7 +181,7 @@ impl Inner {
             loop {
                 self.env.clock.sleep(POLL_INTERVAL).await;
                 if self.peers.is_unreachable(node) {
-                    return LinkError::Lost(node, "it was lost".into());
+                    return LinkError::Lost(node, "the node became unreachable".into());
                 }
             }
         };
@@ -212,7 +213,7 @@ impl Stores {
                 return encode(&response);
             }
             if !group.watch().borrow().quorum {
-                return Err("this replica hears nothing of the others".into());
+                return Err("this replica has no contact with a quorum".into());
             }
             select(added, clock.sleep(POLL_INTERVAL.min(until - now))).await;
         }

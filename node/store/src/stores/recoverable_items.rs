@@ -19,7 +19,10 @@ const MAILBOX_BATCH_SIZE: i64 = 200;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum RecoverableItemsError {
     /// The cluster level is below [`crate::Request::RECOVERABLE_ITEMS_LEVEL`].
-    #[error("there is no bin until all nodes run a release that knows it: update them")]
+    #[error(
+        "recoverable items are unavailable until all nodes run a release that supports them: \
+         update the nodes"
+    )]
     LevelTooLow,
     #[error(transparent)]
     Refused(#[from] Refusal),
@@ -28,7 +31,7 @@ pub enum RecoverableItemsError {
 }
 
 fn unexpected() -> RecoverableItemsError {
-    StoreError::Damaged("an answer of another kind".into()).into()
+    StoreError::Damaged("unexpected response type".into()).into()
 }
 
 impl Stores {
@@ -165,7 +168,8 @@ impl Stores {
     pub async fn maintain_recoverable_items(&self, now: Timestamp) {
         for store in self.local() {
             if let Err(error) = self.maintain_store(&store, now).await {
-                tracing::debug!(target: "debug", store = store.id().0, %error, "bins are looked after later");
+                tracing::debug!(target: "debug", store = store.id().0, %error,
+                    "expiry of recoverable items deferred");
             }
         }
     }

@@ -120,14 +120,15 @@ impl Stores {
             select(clock.sleep(delay), pin!(leader_changed(local.as_ref(), &[known]))).await;
         }
         if inner.down.write().insert(store) {
-            tracing::warn!(target: "warning", store = store.0, reason = ?routing.reason, "a store is out of reach");
+            tracing::warn!(target: "warning", store = store.0, reason = ?routing.reason,
+                "store is unreachable");
         }
         Err(routing.into_error())
     }
 
     fn mark_reachable(&self, store: GroupId) {
         if !self.last_call_succeeded(store) && self.inner.down.write().remove(&store) {
-            tracing::info!(target: "operation", store = store.0, "the store answers again");
+            tracing::info!(target: "operation", store = store.0, "store is reachable again");
         }
     }
 
@@ -214,7 +215,7 @@ impl Stores {
             Ok(StoreResponse::NotLeader(leader)) => routing.not_leader(node, leader),
             Ok(StoreResponse::Failed(error)) => routing.failed(error.into()),
             Ok(StoreResponse::Chunked(_) | StoreResponse::State(_)) => {
-                routing.failed(StoreError::Unavailable(format!("{node} gave a wrong answer")))
+                routing.failed(StoreError::Unavailable(format!("unexpected response from {node}")))
             }
             Err(error) => {
                 routing.may_have_applied |= matches!(error, LinkError::Lost(..));
@@ -233,11 +234,11 @@ impl Stores {
             let newer = pin!(leader_changed(local.as_ref(), &known));
             select(self.inner.env.clock.sleep(LEADER_CHECK_INTERVAL), newer).await;
             if self.inner.peers.is_unreachable(node) {
-                return "it was lost while it was asked".into();
+                return "the node became unreachable during the request".into();
             }
             let leader = self.store(store).and_then(|store| store.group().leader());
             if leader.is_some_and(|leader| leader != node) {
-                return "it does not lead any more".into();
+                return "the node is no longer the leader".into();
             }
         }
     }
@@ -267,8 +268,8 @@ impl RoutingState {
     fn not_leader(&mut self, node: NodeId, leader: Option<NodeId>) -> AttemptOutcome {
         self.leader_hint = leader.filter(|leader| *leader != node);
         self.reason = match self.leader_hint {
-            Some(leader) => format!("{node} takes {leader} for its leader"),
-            None => format!("{node} knows no leader"),
+            Some(leader) => format!("{node} reports {leader} as the leader"),
+            None => format!("{node} reports no leader"),
         };
         AttemptOutcome::TryNext
     }
@@ -294,7 +295,7 @@ impl RoutingState {
 
     fn into_error(self) -> StoreError {
         let text = format!(
-            "store {} is out of reach: the line to its nodes or a majority of them is missing ({})",
+            "store {} is unreachable: no connection to its nodes, or no quorum ({})",
             self.store.0, self.reason
         );
         match self.may_have_applied {

@@ -63,7 +63,7 @@ impl Stores {
                 .inner
                 .transfers
                 .take_complete(from, transfer)
-                .ok_or("the parcel is not there")?;
+                .ok_or("unknown chunked transfer")?;
             request = decode(&sent)?;
         }
         let response = match request {
@@ -71,7 +71,7 @@ impl Stores {
                 self.execute_call(&self.local_store(store)?, *call).await
             }
             StoreRequest::State { store } => StoreResponse::State(self.local_store(store)?.state()),
-            StoreRequest::Chunked { .. } => return Err("a parcel in a parcel".into()),
+            StoreRequest::Chunked { .. } => return Err("nested chunked transfer".into()),
         };
         let response = encode(&response)?;
         if response.len() <= MAX_FRAME_BYTES {

@@ -265,7 +265,7 @@ fn object_records_devices_that_created_and_changed_it() {
         precondition,
     }));
     assert_eq!(devices(&mut bench, home), (None, None));
-    bench.request(put_by(tablet, work, ("a", "a"), "anew", Precondition::NotExists));
+    bench.request(put_by(tablet, work, ("a", "a"), "redo", Precondition::NotExists));
     assert_eq!(devices(&mut bench, work), (tablet, tablet));
 }
 

@@ -124,7 +124,7 @@ async fn node_without_quorum_rejects_reads_and_writes_with_reason() {
         let error = isolated.request(request).await.unwrap_err();
         let is_transient = matches!(error, StoreError::Unavailable(_) | StoreError::Unreachable(_));
         let text = error.to_string();
-        assert!(is_transient && text.contains("store 1") && text.contains("majority"), "{text}");
+        assert!(is_transient && text.contains("store 1") && text.contains("quorum"), "{text}");
     }
     assert!(!isolated.is_reachable(GroupId(1)));
     cluster.wires.heal();

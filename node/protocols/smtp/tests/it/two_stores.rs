@@ -123,7 +123,7 @@ async fn mail_for_unreachable_store_is_delivered_once_after_recovery() {
         })
         .await;
     let error = waiting[0].recipients[0].last_error.clone().unwrap();
-    assert!(error.contains("store 2 is out of reach"), "{error}");
+    assert!(error.contains("store 2 is unreachable"), "{error}");
     assert_eq!(fixture.site.inbox("anna").await.len(), 2);
     fixture.wires.heal();
     let request = posthouse_store::Request::CreateMailbox {

@@ -52,7 +52,7 @@ impl TextMatches {
 /// Returns the text conditions of a query, or a refusal if the query exceeds the limits.
 pub(crate) fn text_conditions(query: &EmailQuery) -> Result<Vec<&EmailFilter>, Refusal> {
     if query.sort.len() > EmailQuery::MAX_COMPARATORS {
-        return Err(Refusal::Limit(format!("{} keys to sort by", EmailQuery::MAX_COMPARATORS)));
+        return Err(Refusal::Limit(format!("{} sort keys", EmailQuery::MAX_COMPARATORS)));
     }
     let (mut open, mut texts, mut thread_conditions) = (vec![&query.filter], Vec::new(), 0);
     for _ in 0..=EmailQuery::MAX_FILTERS {
@@ -70,7 +70,7 @@ pub(crate) fn text_conditions(query: &EmailQuery) -> Result<Vec<&EmailFilter>, R
             Some(EmailFilter::SomeInThread(_) | EmailFilter::AllInThread(_)) => {
                 thread_conditions += 1;
                 if thread_conditions > 4 {
-                    return Err(Refusal::Limit("4 conditions about threads".into()));
+                    return Err(Refusal::Limit("4 thread conditions in a filter".into()));
                 }
             }
             Some(_) => {}

@@ -45,7 +45,7 @@ fn thread(inputs: &[TestMessage<'_>], how: ThreadAlgorithm) -> String {
 fn references_threading_follows_rfc_5256() {
     for (what, inputs, expected) in [
         ("nothing", vec![], ""),
-        ("strangers", vec![("a", "", "x"), ("b", "", "y")], "(1)(2)"),
+        ("unrelated", vec![("a", "", "x"), ("b", "", "y")], "(1)(2)"),
         ("a chain", vec![("a", "", "x"), ("b", "a", "Re: x"), ("c", "a b", "Re: x")], "(1(2(3)))"),
         (
             "branches",
@@ -98,7 +98,7 @@ fn references_threading_follows_rfc_5256() {
             "(0(1)(2)(3)(4))",
         ),
         (
-            "a family that lost its parent, and a stranger",
+            "a family that lost its parent, and an unrelated message",
             vec![("c", "", "Re: x"), ("a", "p", "Re: x"), ("b", "p", "Re: x")],
             "(0(1)(2)(3))",
         ),

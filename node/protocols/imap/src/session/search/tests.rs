@@ -65,7 +65,7 @@ impl SessionBackend for SlowStore {
             }
             // The loaded data cannot decide the query, so message content must be read.
             Request::Search { query: Query::Header(..), .. } => {
-                Response::Refused(Refusal::Limit("time of a search".into()))
+                Response::Refused(Refusal::Limit("search time".into()))
             }
             Request::Search { query: Query::All, .. } => Response::Found { uids: all, modseq: 5 },
             Request::Thread { .. } => Response::Threads(vec![(1, 0), (2, 1)]),
@@ -76,7 +76,7 @@ impl SessionBackend for SlowStore {
                 self.longest_request.fetch_max(elapsed, Ordering::Relaxed);
                 self.now.fetch_add(elapsed.min(20_000), Ordering::Relaxed);
                 if elapsed > 20_000 {
-                    return Ok(Response::Refused(Refusal::Limit("time of a search".into())));
+                    return Ok(Response::Refused(Refusal::Limit("search time".into())));
                 }
                 let found = uids.iter().filter(|uid| uid % 30_000 == 0).collect::<RangeSet>();
                 Response::Found { uids: found.into(), modseq: 5 }
