@@ -34,9 +34,13 @@ fn main() -> Result<()> {
         Err(reason) => {
             // A different `PATH` may provide a usable Node.js.
             println!("cargo::rerun-if-env-changed=PATH");
-            println!("cargo::warning=Posthouse is built without its web pages: {reason}.");
             println!(
-                "cargo::warning=Everything else works. For the pages install Node.js {}.{} or later with npm, and build again.",
+                "cargo::warning=Posthouse is being built without the admin console and webmail: \
+                 {reason}."
+            );
+            println!(
+                "cargo::warning=Everything else works. To include them, install Node.js {}.{} or \
+                 later with npm, and build again.",
                 MIN_NODE_VERSION.0, MIN_NODE_VERSION.1
             );
             let _ = fs::remove_dir_all(&pages);
@@ -47,8 +51,9 @@ fn main() -> Result<()> {
     };
     println!("cargo::rerun-if-changed=src/no-pages.html");
     println!("cargo::rustc-cfg=pages=\"{outcome}\"");
-    let folder =
-        pages.to_str().ok_or_else(|| Error::other("the target folder has no plain name"))?;
+    let folder = pages
+        .to_str()
+        .ok_or_else(|| Error::other("the path of the target directory is not valid UTF-8"))?;
     let code = format!("#[derive(Embed)]\n#[folder = {folder:?}]\nstruct Files;\n");
     fs::write(out.join("pages.rs"), code)
 }

@@ -52,7 +52,7 @@ pub(crate) fn reload(
     let (first, others) = load_or_issue(folder, host, extra_names)?;
     let others: Vec<PemPair<'_>> = others.iter().map(CertifiedKeyPem::as_pem).collect();
     tls.replace_with(first.as_pem(), &others)
-        .context("the new certificate cannot be used; the present one stays")
+        .context("the new certificate cannot be used; the current certificate remains in use")
 }
 
 /// Generates the RSA key for certificates of the built-in CA, which can take several seconds.
@@ -67,13 +67,13 @@ pub(crate) fn ensure_rsa_key(folder: &Path) -> Result<bool> {
         .args(["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"])
         .stdin(Stdio::null())
         .output();
-    let output =
-        openssl.context("openssl is missing: old clients that know only RSA cannot connect")?;
+    let output = openssl
+        .context("openssl is not installed: old clients that support only RSA cannot connect")?;
     let key = Zeroizing::new(output.stdout);
     let kind = key_type(&key).ok().filter(|_| output.status.success());
     ensure!(
         kind == Some("RSA"),
-        "openssl makes no RSA key: {}",
+        "openssl failed to generate an RSA key: {}",
         String::from_utf8_lossy(&output.stderr).trim()
     );
     write_file(&path, &key, true)?;

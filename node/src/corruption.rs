@@ -53,15 +53,17 @@ pub(crate) async fn quarantine_store(
         }
         DatabaseLoss::Behind(text) => text,
     };
-    tracing::error!(target: "error", store = id, text, "the database of a store was lost and is filled anew from the other nodes");
+    tracing::error!(target: "error", store = id, text,
+        "the database of a store was lost and is being restored from the other nodes");
     Ok(text)
 }
 
 /// Returns the advice for a lost database that has no other replica.
 fn no_other_replica_message(store: u64) -> String {
     format!(
-        "the disk did not keep the database of store {store}, and no other node has a replica: check the disk, then restore a backup into an \
-         empty data folder (`posthouse backup restore`)"
+        "the database of store {store} was lost from the disk, and no other node has a replica: \
+         check the disk, then restore a backup into an empty data directory (`posthouse backup \
+         restore`)"
     )
 }
 
@@ -69,8 +71,10 @@ fn no_other_replica_message(store: u64) -> String {
 /// are available.
 pub(crate) fn too_few_replicas_message(store: u64) -> String {
     format!(
-        "the database of store {store} is damaged, and too few other nodes have a replica to go on without it: start those that are off, or add \
-         nodes; if this node is alone, save its mail by IMAP while it can be read, check the disk, and restore a backup"
+        "the database of store {store} is damaged, and too few other nodes have a replica to \
+         continue without it: start any nodes that are down, or add nodes; if this is the only \
+         node, export its mail over IMAP while it is still readable, check the disk, and restore \
+         a backup"
     )
 }
 
@@ -85,13 +89,16 @@ pub(crate) async fn quarantine_directory(
     let Some(loss) = classify_loss(&error) else { return Err(error) };
     if others.is_empty() {
         return Err(error.context(
-            "the disk did not keep the directory, and there is no other node: check the disk, then restore a backup into an empty data \
-             folder (`posthouse backup restore`)",
+            "the configuration database was lost from the disk, and there is no other node: \
+             check the disk, then restore a backup into an empty data directory (`posthouse \
+             backup restore`)",
         ));
     }
     if let DatabaseLoss::Damaged(_) = loss {
         replica_removal::mark_corrupt(node, layout.domain()).await?;
     }
-    tracing::error!(target: "error", "the directory of this node was lost and comes from the other nodes: {error:#}");
+    tracing::error!(target: "error",
+        "this node's configuration database was lost and is being restored from the other nodes: \
+         {error:#}");
     replica_removal::reset_if_marked(node, GroupId::DOMAIN, layout.domain()).await
 }

@@ -78,8 +78,10 @@ pub(crate) async fn command(data: &Path, arguments: JoinArguments, json: bool) -
         return rejoin(&layout, &config, &arguments.code, json).await;
     }
     config.profile = arguments.listen.unwrap_or(config.profile);
-    let host =
-        arguments.host.or_else(system_host_name).context("say --host: the machine has no name")?;
+    let host = arguments
+        .host
+        .or_else(system_host_name)
+        .context("this machine has no host name: specify one with --host")?;
     let (site, addresses) = (arguments.site.unwrap_or_default(), arguments.addresses);
     let options = JoinOptions { code: arguments.code, host, site, addresses };
     let joined = join_with_retry(&layout, &config, options).await?;
@@ -115,7 +117,10 @@ impl ClusterJoiner for DataDirJoiner {
 /// Obtains a new certificate for an existing member, which must not be running.
 async fn rejoin(layout: &DataDirectory, config: &NodeConfig, code: &str, json: bool) -> Result<()> {
     if config.host.is_empty() {
-        bail!("{} is not that of a member: join without --again", layout.data.display());
+        bail!(
+            "{} does not belong to a cluster member: join without --again",
+            layout.data.display()
+        );
     }
     let folder = layout.links();
     let Some(trust) = TrustStore::load(&folder)? else {
@@ -123,7 +128,7 @@ async fn rejoin(layout: &DataDirectory, config: &NodeConfig, code: &str, json: b
     };
     let admission = request_admission(config, code, None, &folder).await?;
     if admission.node.0 != config.id {
-        bail!("the cluster takes this node for {}; nothing was changed", admission.node);
+        bail!("the cluster identifies this node as {}; nothing was changed", admission.node);
     }
     let (certificate, authorities) = (admission.certificate.clone(), admission.authorities.clone());
     TrustStore { certificate, authorities, peers: admission.peers, ..trust }.save(&folder)?;
@@ -135,7 +140,7 @@ fn print_summary(joined: &JoinSummary, layout: &DataDirectory, json: bool) -> Re
         println!("{}", serde_json::to_string(joined)?);
     } else {
         println!("This is node {} of {} now.", joined.node, joined.cluster);
-        println!("Start it: posthouse run --data {}", layout.data.display());
+        println!("Start it with: posthouse run --data {}", layout.data.display());
     }
     Ok(())
 }
@@ -176,7 +181,9 @@ async fn join_with_retry(
             outcome => return outcome,
         };
         if !std::mem::replace(&mut is_waiting, true) {
-            eprintln!("Waiting: {error:#}. Ctrl-C ends only the waiting.");
+            eprintln!(
+                "Waiting: {error:#}. Ctrl-C stops waiting but does not withdraw the request."
+            );
         }
         clock.sleep(APPROVAL_POLL_INTERVAL).await;
     }
@@ -195,7 +202,8 @@ pub(crate) async fn join(
 ) -> Result<JoinSummary> {
     if !config.host.is_empty() {
         bail!(
-            "{} belongs to a node that is set up already; nothing was changed. To join, start with an empty data folder",
+            "{} belongs to a node that is already set up; nothing was changed. To join, start \
+             with an empty data directory",
             layout.data.display()
         );
     }
@@ -248,7 +256,7 @@ async fn request_admission(
 /// Stores the admission. `node.toml` is written last, because it marks the node as set up.
 fn save_admission(layout: &DataDirectory, config: NodeConfig, admission: &Admission) -> Result<()> {
     posthouse_auth::seed_vault(&layout.auth(), &admission.vault_key)
-        .map_err(|error| anyhow::anyhow!("the cluster's secrets cannot be kept: {error}"))?;
+        .map_err(|error| anyhow::anyhow!("cannot save the cluster's secrets: {error}"))?;
     let trust = TrustStore {
         certificate: admission.certificate.clone(),
         authorities: admission.authorities.clone(),
@@ -340,6 +348,6 @@ mod tests {
         assert!(!folder.path().join("node.toml").exists(), "{error:#}");
         let config = NodeConfig { host: "a".into(), ..NodeConfig::default() };
         let error = join(&layout, &config, options).await.unwrap_err();
-        assert!(error.to_string().contains("set up already"), "{error:#}");
+        assert!(error.to_string().contains("already set up"), "{error:#}");
     }
 }

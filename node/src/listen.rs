@@ -20,7 +20,7 @@ const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
     if let Err(error) = enable_keepalive(&listener) {
-        tracing::warn!(target: "warning", %error, %address, "silent connections are not kept alive");
+        tracing::warn!(target: "warning", %error, %address, "cannot enable TCP keepalive");
     }
     Ok(listener)
 }
@@ -46,7 +46,7 @@ impl UnboundPorts {
         if !transient {
             bail!("{name} cannot listen on {address}: {reason}; {remedy}");
         }
-        tracing::error!(target: "error", remedy, "{name} does not listen on {address}: {reason}");
+        tracing::error!(target: "error", remedy, "{name} is not listening on {address}: {reason}");
         self.0.lock().insert((port, address), problem);
         Ok(None)
     }
@@ -62,7 +62,7 @@ impl UnboundPorts {
             match bind(address).await {
                 Ok(listener) => {
                     self.0.lock().remove(&(port, address));
-                    tracing::info!(target: "operation", "{} listens on {address} now", port.name());
+                    tracing::info!(target: "operation", "{} is now listening on {address}", port.name());
                     return (port, listener);
                 }
                 // A different process may hold the port by now, so the recorded problem is updated.

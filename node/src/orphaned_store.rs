@@ -37,14 +37,15 @@ async fn checkpoint_store(node: &Node, layout: &DataDirectory, store: u64) -> Re
                     | StateBehindLog(_)
                     | Machine(MachineError::Corrupt(_) | MachineError::Damaged(_)),
                 ) => {
-                    tracing::warn!(target: "warning", store, "kept without its last changes: {error:#}");
+                    tracing::warn!(target: "warning", store,
+                        "keeping the store's files without its latest changes: {error:#}");
                 }
                 _ => return Err(error),
             }
         }
     }
     match node.group(id) {
-        Some(group) => group.checkpoint().await.context("its last changes cannot be written"),
+        Some(group) => group.checkpoint().await.context("cannot write its latest changes"),
         None => Ok(()),
     }
 }

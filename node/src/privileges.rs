@@ -17,5 +17,5 @@ pub(crate) fn switch_to_data_dir_owner(data: &Path) -> Result<()> {
     setgroups(&[group])
         .and_then(|()| setgid(group))
         .and_then(|()| setuid(user))
-        .with_context(|| format!("cannot act as user {user}, whom {} belongs to", data.display()))
+        .with_context(|| format!("cannot switch to user {user}, the owner of {}", data.display()))
 }

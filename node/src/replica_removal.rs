@@ -152,7 +152,7 @@ async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T> {
     let done = node.environment().blocking(work).await.map_err(anyhow::Error::msg)?;
-    done.context("files of a replica that was given up")
+    done.context("cannot delete the files of a removed replica")
 }
 
 fn ignore_not_found(outcome: io::Result<()>) -> io::Result<()> {

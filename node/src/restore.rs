@@ -120,13 +120,14 @@ pub(crate) fn clean_up_interrupted(layout: &DataDirectory) -> Result<()> {
     if !marker.exists() {
         return Ok(());
     }
-    tracing::warn!(target: "warning", "a backup was not restored to its end: this node is blank again");
+    tracing::warn!(target: "warning",
+        "a restore was interrupted: this node has been reset to its unconfigured state");
     // The interrupted restore may already have written `node.toml`, so the node id, host name and
     // site are reset to their defaults.
     let NodeConfig { id, host, site, .. } = NodeConfig::default();
     NodeConfig { id, host, site, ..NodeConfig::load(&layout.data)? }.save(&layout.data)?;
     let cleaned = wipe_data_dir(layout).and_then(|()| fs::remove_file(marker));
-    cleaned.with_context(|| format!("{} cannot be cleaned", layout.data.display()))
+    cleaned.with_context(|| format!("cannot clean up {}", layout.data.display()))
 }
 
 /// Removes all state that a node does not need before set-up.
@@ -154,7 +155,8 @@ pub(crate) async fn restore<R: AsyncRead + Unpin + Send>(
 ) -> Result<RestoreSummary> {
     if !config.host.is_empty() {
         bail!(
-            "{} belongs to a node that is set up already; nothing was changed. To restore a backup, start with an empty data folder",
+            "{} belongs to a node that is already set up; nothing was changed. To restore a \
+             backup, start with an empty data directory",
             layout.data.display()
         );
     }
@@ -201,13 +203,13 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
     let stopped = open.node.shutdown().await;
     open.links.stop().await;
     let contents = contents?;
-    durable.context("what was restored cannot be written")?;
-    stopped.context("what was restored cannot be written")?;
+    durable.context("cannot write the restored data")?;
+    stopped.context("cannot write the restored data")?;
     config.save(&layout.data)?;
     let BackupHeader { host, domain, at, .. } = start;
     let lost = backup.lost();
     for what in &lost {
-        tracing::error!(target: "error", "not restored, since it is missing or damaged: {what}");
+        tracing::error!(target: "error", "not restored because it is missing or damaged: {what}");
     }
     Ok(RestoreSummary { host, domain, at, contents, lost })
 }
@@ -234,5 +236,5 @@ async fn prepare_data_dir(layout: &DataDirectory, start: &BackupHeader) -> Resul
         )
     };
     let prepared = env.blocking(initialize).await.map_err(anyhow::Error::msg)?;
-    prepared.context("the directory of the backup cannot be used")
+    prepared.context("the configuration database in the backup cannot be used")
 }

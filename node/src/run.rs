@@ -171,7 +171,7 @@ fn restart_process() -> anyhow::Error {
         Err(error) => return error.into(),
     };
     let error = std::process::Command::new(executable).args(std::env::args_os().skip(1)).exec();
-    anyhow::Error::from(error).context("the program cannot be started anew")
+    anyhow::Error::from(error).context("cannot restart the server process")
 }
 
 /// Waits until a node that has joined has received the directory. Returns false if the node is
@@ -181,8 +181,8 @@ async fn wait_for_directory(open: &OpenNode, stop: &CancellationToken) -> bool {
     if directory.is_set_up() {
         return true;
     }
-    println!("This node has joined and waits for its copy of the directory.");
-    signals::notify_ready("waiting for the directory");
+    println!("This node has joined and is waiting for its replica of the configuration database.");
+    signals::notify_ready("waiting for the configuration database");
     let mut since_last_log = Duration::ZERO;
     while !directory.is_set_up() {
         tokio::select! {
@@ -193,7 +193,8 @@ async fn wait_for_directory(open: &OpenNode, stop: &CancellationToken) -> bool {
             since_last_log = Duration::ZERO;
             let problems: Vec<_> =
                 open.links.peers().into_iter().filter_map(|peer| peer.problem).collect();
-            tracing::warn!(target: "warning", problems = problems.join("; "), "still waiting for the directory");
+            tracing::warn!(target: "warning", problems = problems.join("; "),
+                "still waiting for the configuration database");
         }
     }
     true
@@ -230,7 +231,9 @@ async fn catch_up(open: &OpenNode) {
     tokio::select! {
         () = current => {}
         () = clock.sleep(CATCH_UP_TIMEOUT) => {
-            tracing::warn!(target: "warning", "no majority answers: serving from this node's own copy of the directory, which may be behind");
+            tracing::warn!(target: "warning",
+                "no quorum: serving from this node's replica of the configuration database, \
+                 which may be out of date");
         }
     }
 }
@@ -282,7 +285,8 @@ fn warn_if_web_ui_missing() {
     if !crate::web_ui::HAS_WEB_UI {
         tracing::warn!(
             target: "warning",
-            "this program was built without its web pages: install Node.js 20.19 or later with npm, and install Posthouse again"
+            "Posthouse was built without the admin console and webmail: install Node.js 20.19 or \
+             later with npm, and reinstall Posthouse"
         );
     }
 }

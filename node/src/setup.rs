@@ -38,7 +38,8 @@ pub(crate) async fn apply_answers(
 ) -> Result<()> {
     if answers.join.is_some() {
         let joined = posthouse_provisioning::join(answers, joiner).await?;
-        tracing::info!(target: "config", cluster = joined.cluster, node = joined.node, "joined as the answers file says");
+        tracing::info!(target: "config", cluster = joined.cluster, node = joined.node,
+            "joined the cluster using the answers file");
         println!("This is node {} of {} now.", joined.node, joined.cluster);
         return Ok(());
     }
@@ -52,10 +53,14 @@ pub(crate) async fn apply_answers(
 /// Prints the generated passwords, which are shown only once, and any warnings.
 pub(crate) fn print_outcome(outcome: &SetupOutcome) {
     for generated in &outcome.generated {
-        say!("Password of {} (shown only now): {}", generated.address, generated.password.expose());
+        say!(
+            "Password for {} (shown only once): {}",
+            generated.address,
+            generated.password.expose()
+        );
     }
     if let Some(account) = &outcome.joined {
-        say!("The directory is joined: {account}.");
+        say!("Joined the directory as {account}.");
     }
     for warning in &outcome.warnings {
         say!("Warning: {warning}");

@@ -65,14 +65,14 @@ pub(crate) async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<
         network: network.clone(),
         level: config.level(),
     };
-    let node = Node::open(env.clone(), options).await.context("the log cannot be opened")?;
+    let node = Node::open(env.clone(), options).await.context("the Raft log cannot be opened")?;
     replica_removal::reset_if_marked(&node, GroupId::DOMAIN, layout.domain()).await?;
     let bootstrap = !identity.trust.joined;
     let peers = identity.trust.peers.iter().filter(|peer| !peer.removed);
     let others: Vec<_> = peers.map(|peer| peer.node).collect();
     let directory = open_directory(&node, layout, bootstrap, &others)
         .await
-        .context("the directory cannot be opened")?;
+        .context("the configuration database cannot be opened")?;
     let stores = Stores::new(env.clone(), network, Arc::new(DirectoryLocator(directory.clone())));
     for info in assigned_stores(&directory, config.id, bootstrap) {
         match open_store(&node, layout, &info, &[]).await {
@@ -84,7 +84,7 @@ pub(crate) async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<
     let options = AuthOptions { folder: layout.auth(), host: config.host.clone() };
     let auth = Authenticator::open(directory.clone(), options)
         .await
-        .map_err(|error| anyhow::anyhow!("sign-on cannot be opened: {error}"))?;
+        .map_err(|error| anyhow::anyhow!("cannot start the authentication service: {error}"))?;
     let parts = NodeState { directory, auth, stores, env, node: config.id };
     Ok(OpenNode { node, links, identity, parts, unbound })
 }
@@ -106,7 +106,8 @@ async fn open_directory(
         match Directory::open_from(node, options.clone(), others).await {
             // The other nodes may not be connected yet.
             Err(OpenError::StateBehindLog(reason)) if retries < MAX_DIRECTORY_RETRIES => {
-                tracing::warn!(target: "warning", reason, "the directory cannot be had yet");
+                tracing::warn!(target: "warning", reason,
+                    "cannot fetch the configuration database yet");
                 node.environment().clock.sleep(DIRECTORY_RETRY_DELAY).await;
                 retries += 1;
             }

@@ -87,7 +87,7 @@ impl AcmeManager {
         if let Some(pair) = pair
             && let Err(error) = self.install(&pair, sealed.as_ref()).await
         {
-            tracing::error!(target: "error", "a certificate was ordered and cannot be kept: {error:#}");
+            tracing::error!(target: "error", "cannot save the ACME certificate: {error:#}");
             return;
         }
         match failure {
@@ -98,7 +98,7 @@ impl AcmeManager {
             }
         }
         if let Err(error) = self.save_state(&state).await {
-            tracing::error!(target: "error", "it cannot be kept how ordering certificates goes: {error:#}");
+            tracing::error!(target: "error", "cannot save the ACME order status: {error:#}");
         }
     }
 
@@ -143,12 +143,13 @@ impl AcmeManager {
         if !directory.flag(key::ACME)
             || directory.secret(SERVER_CERTIFICATE_SECRET).as_ref() != before
         {
-            tracing::info!(target: "config", "a certificate was ordered and is not wanted any more");
+            tracing::info!(target: "config",
+                "an ACME certificate was issued but is no longer needed");
             return Ok(());
         }
         let actor = Actor::System("certificate authority".into());
         self.parts.auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, &pair.to_bytes()).await?;
-        tracing::info!(target: "config", "a certificate was ordered and is taken into use");
+        tracing::info!(target: "config", "an ACME certificate was issued and is being activated");
         Ok(())
     }
 
@@ -156,12 +157,13 @@ impl AcmeManager {
         let delay = BACKOFF.delay(state.failures).max(failure.retry_after);
         state.failures = state.failures.saturating_add(1);
         state.next = self.parts.env.clock.now().after(delay).0;
-        tracing::warn!(target: "warning", minutes = delay.as_secs() / 60, "no certificate could be ordered: {}", failure.problem);
+        tracing::warn!(target: "warning", minutes = delay.as_secs() / 60,
+            "ACME certificate order failed: {}", failure.problem);
         state.problem.clone_from(&failure.problem);
     }
 
     async fn save_state(&self, state: &AcmeState) -> Result<()> {
-        let actor = Actor::System("orders of certificates".into());
+        let actor = Actor::System("ACME certificate orders".into());
         Ok(self.parts.auth.put_secret(actor, ACME_STATE_SECRET, &state.to_bytes()).await?)
     }
 
@@ -214,19 +216,24 @@ fn fallback_config(
 /// Returns why a newly issued certificate is unusable, with advice for the administrator.
 fn certificate_problem(pair: &KeyPair, config: &AcmeConfig, now: Timestamp) -> Option<String> {
     if let Err(error) = ServerTls::new(pair.certificate.as_bytes(), pair.key.as_bytes()) {
-        return Some(format!("the authority has given a certificate that cannot be used: {error}"));
+        return Some(format!("the CA issued a certificate that cannot be used: {error}"));
     }
     let Some(parsed) = parse_if_from_ca(Some(pair), config) else {
-        return Some("the authority has given a certificate that cannot be read".into());
+        return Some("the CA issued a certificate that cannot be read".into());
     };
     if is_due_for_renewal(&parsed, now) {
-        return Some("the authority has given a certificate that is about to end by the clock of this node. Look at the clock".into());
+        return Some(
+            "the CA issued a certificate that is about to expire according to this node's clock. \
+             Check the clock"
+                .into(),
+        );
     }
     let missing = config.names.iter().filter(|name| !parsed.matches_host(name)).cloned();
     let missing = missing.collect::<Vec<_>>().join(", ");
     (!missing.is_empty()).then(|| {
         format!(
-            "the authority has given a certificate without {missing}. Name in tls.acme.names only what it certifies"
+            "the CA issued a certificate without {missing}. List in tls.acme.names only names \
+             that the CA certifies"
         )
     })
 }

@@ -61,7 +61,7 @@ async fn check_certificate(
         parts.directory.cluster_name(),
         certificate.issuer
     );
-    if send_once(parts, mail, &key, "The mail server's certificate ends", &text).await {
+    if send_once(parts, mail, &key, "Mail server certificate expiry", &text).await {
         *last_sent = key;
     }
 }
@@ -84,7 +84,7 @@ async fn send_once(
     match mail.notify_administrators(subject, text).await {
         Ok(()) => record_alert(parts, key, SENT_TTL, true).await,
         Err(error) => {
-            tracing::warn!(target: "warning", subject, "administrators cannot be told: {error}");
+            tracing::warn!(target: "warning", subject, "cannot notify the administrators: {error}");
             false
         }
     }
@@ -158,7 +158,7 @@ mod tests {
             }
             let messages = inbox(parts).await;
             assert_eq!(messages.len(), 1, "{start} start: {messages:?}");
-            for part in ["expires in 2 days", "custom-cert.pem", "Subject: The mail server's"] {
+            for part in ["expires in 2 days", "custom-cert.pem", "Subject: Mail server certificate"] {
                 assert!(messages[0].contains(part), "{part}: {}", messages[0]);
             }
             assert!(!last_sent.is_empty(), "{start}");

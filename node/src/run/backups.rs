@@ -59,7 +59,7 @@ impl BackupService {
         passphrase: &str,
         out: backup::ChunkSender,
     ) -> Result<()> {
-        let audit = Change::Audit(format!("began to take restore point {} as a file", point.id));
+        let audit = Change::Audit(format!("started a download of restore point {}", point.id));
         self.parts.directory.change(actor, audit).await?;
         let lost =
             backup::export_restore_point(&repository, point.id, passphrase, out.clone()).await?;
@@ -67,7 +67,8 @@ impl BackupService {
         if let Some(first) = lost.first() {
             let _ = repository.report_damage().await;
             anyhow::bail!(
-                "the restore point is damaged ({first}): restore a node from its place, which brings back the rest"
+                "the restore point is damaged ({first}): restore a node directly from the backup \
+                 destination to recover the undamaged data"
             );
         }
         Ok(())
@@ -89,13 +90,14 @@ impl BackupService {
         let at = self.parts.env.clock.now();
         match self.stream_backup(actor.clone(), at, passphrase, out.clone()).await {
             Ok(contents) => {
-                tracing::info!(target: "operation", ?contents, "a backup was taken");
+                tracing::info!(target: "operation", mailboxes = contents.mailboxes,
+                    messages = contents.messages, bytes = contents.bytes, "backup completed");
                 if let Err(error) = self.record_last_backup(actor, at, contents).await {
-                    tracing::warn!(target: "warning", %error, "nobody will see that a backup was taken");
+                    tracing::warn!(target: "warning", %error, "cannot record the completed backup");
                 }
             }
             Err(error) => {
-                tracing::error!(target: "error", %error, "a backup was not made to its end");
+                tracing::error!(target: "error", %error, "backup failed");
                 let _ = out.send(Err(error.to_string())).await;
             }
         }
@@ -109,7 +111,7 @@ impl BackupService {
         out: backup::ChunkSender,
     ) -> Result<BackupTotals, BackupError> {
         // The audit entry is written first, because even an aborted download discloses data.
-        let audit = Change::Audit("began to take a backup of the whole domain".to_owned());
+        let audit = Change::Audit("started a backup of the whole cluster".to_owned());
         let audit = self.parts.directory.change(actor, audit).await;
         audit.map_err(|error| BackupError::Unavailable(error.to_string()))?;
         let this = self.clone();
@@ -126,7 +128,7 @@ impl BackupService {
     ) -> Result<()> {
         let BackupTotals { mailboxes, messages, bytes } = contents;
         let last = LastBackup { at, mailboxes, messages, bytes };
-        let text = format!("took a backup of {mailboxes} mailboxes with {messages} messages");
+        let text = format!("backed up {mailboxes} mailboxes with {messages} messages");
         let put = Change::PutEphemeral {
             space: LAST_BACKUP_SPACE.to_owned(),
             key: Vec::new(),
@@ -155,7 +157,7 @@ fn read_certificate_files(layout: &DataDirectory) -> Vec<(String, Vec<u8>)> {
 impl BackupControl for BackupService {
     fn start(&self, actor: Actor, wanted: BackupRequest) -> Result<BackupBytes, String> {
         let permit = self.exclusive.clone().try_acquire_owned();
-        let permit = permit.map_err(|_| "this node is making a backup already".to_owned())?;
+        let permit = permit.map_err(|_| "a backup is already running on this node".to_owned())?;
         let (out, bytes) = mpsc::channel(MAX_QUEUED_CHUNKS);
         let this = self.clone();
         tokio::spawn(async move {
@@ -167,7 +169,7 @@ impl BackupControl for BackupService {
             if let Err(error) =
                 this.export_restore_point(actor, point, &passphrase, out.clone()).await
             {
-                tracing::error!(target: "error", %error, "a restore point was not made into a file");
+                tracing::error!(target: "error", %error, "restore point export failed");
                 let _ = out.send(Err(error.to_string())).await;
             }
         });

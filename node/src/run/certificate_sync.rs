@@ -55,7 +55,9 @@ impl CertificateSync {
             Err(error) => {
                 let text = format!("{error:#}");
                 if self.last_error.as_ref() != Some(&text) {
-                    tracing::warn!(target: "warning", "the certificate does not follow the directory: {text}");
+                    tracing::warn!(target: "warning",
+                        "cannot synchronise the TLS certificate with the configuration database: \
+                         {text}");
                     self.last_error = Some(text);
                 }
                 false
@@ -110,7 +112,7 @@ impl CertificateSync {
             // never created one.
             return Ok(());
         };
-        let actor = Actor::System("authority of the first node".into());
+        let actor = Actor::System("CA of the first node".into());
         Ok(self.parts.auth.put_secret(actor, INTERNAL_CA_SECRET, &own.to_bytes()).await?)
     }
 }

@@ -210,7 +210,8 @@ impl Cluster {
         if trust.peers != peers {
             trust.peers = peers.clone();
             if let Err(error) = self.save_trust(trust) {
-                tracing::warn!(target: "warning", "the other nodes' addresses are not kept: {error:#}");
+                tracing::warn!(target: "warning",
+                    "cannot save the addresses of the other nodes: {error:#}");
             }
         }
         self.links.set_peers(peers);
@@ -233,7 +234,8 @@ impl Cluster {
     fn load_local_state(&self) -> anyhow::Result<()> {
         self.load_leaving_marker();
         self.load_pending_ca().inspect_err(|error| {
-            tracing::error!(target: "error", "the authority that this node made: {error:#}");
+            tracing::error!(target: "error",
+                "cannot load the cluster CA that this node created: {error:#}");
         })
     }
 

@@ -42,9 +42,10 @@ async fn create_missing_keys(parts: &NodeState) {
     if parts.directory.secret(SRS_SECRET).is_none() {
         let random = &parts.env.random;
         let key = [random.u128().to_le_bytes(), random.u128().to_le_bytes()].concat();
-        let actor = Actor::System("key for senders of what is passed on".to_owned());
+        let actor = Actor::System("SRS key generation".to_owned());
         if let Err(error) = parts.auth.put_secret(actor, SRS_SECRET, &key).await {
-            tracing::warn!(target: "warning", %error, "there is no key yet for senders of what is passed on");
+            tracing::warn!(target: "warning", %error,
+                "cannot create the SRS key for forwarded mail yet");
         }
     }
     for domain in parts.directory.domains() {
@@ -58,7 +59,8 @@ async fn create_missing_keys(parts: &NodeState) {
             Err(error) => Err(error),
         };
         if let Err(error) = stored {
-            tracing::warn!(target: "warning", domain = domain.name, error, "the domain has no keys for signing its mail yet");
+            tracing::warn!(target: "warning", domain = domain.name, error,
+                "cannot create DKIM keys for the domain yet");
         }
     }
 }
@@ -94,7 +96,8 @@ async fn rotate_keys<F: Future<Output = bool>>(
             Err(error) => Err(error),
         };
         if let Err(error) = stored {
-            tracing::warn!(target: "warning", domain = domain.name, error, "the keys for signing its mail are not renewed yet");
+            tracing::warn!(target: "warning", domain = domain.name, error,
+                "cannot rotate the domain's DKIM keys yet");
         }
     }
 }
@@ -106,7 +109,7 @@ async fn generate(parts: &NodeState) -> Result<DkimKeys, String> {
 
 async fn store_keys(parts: &NodeState, domain: DomainId, keys: &DkimKeys) -> Result<(), String> {
     let sealed = serde_json::to_vec(keys).map_err(|error| error.to_string())?;
-    let actor = Actor::System("keys for signing mail".to_owned());
+    let actor = Actor::System("DKIM key management".to_owned());
     let stored = parts.auth.put_secret(actor, &dkim_secret_name(domain), &sealed).await;
     stored.map(drop).map_err(|error| error.to_string())
 }

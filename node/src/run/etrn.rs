@@ -30,9 +30,9 @@ async fn send_etrn(mail: &posthouse_mta::Mta, poll: EtrnServer) {
     let host = poll.server.host.clone();
     let result = mail.poll_etrn(poll).await;
     match result.problem.as_str() {
-        "" => tracing::info!(target: "mail", host, "asked for mail that waits there"),
+        "" => tracing::info!(target: "mail", host, "requested queued mail with ETRN"),
         problem => {
-            tracing::warn!(target: "warning", "{host} does not send the mail that waits there: {problem}");
+            tracing::warn!(target: "warning", "ETRN request to {host} failed: {problem}");
         }
     }
 }
@@ -71,7 +71,7 @@ async fn try_acquire_lease(parts: &NodeState, id: Uuid, poll: &EtrnServer) -> bo
         expires: parts.env.clock.now().after(ttl),
         only_new: true,
     };
-    parts.directory.change(Actor::System("mail that waits".into()), change).await.is_ok()
+    parts.directory.change(Actor::System("ETRN polling".into()), change).await.is_ok()
 }
 
 #[cfg(test)]

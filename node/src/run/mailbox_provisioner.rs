@@ -80,7 +80,8 @@ async fn provision_pending(parts: &NodeState, led: &[GroupId], pending: &mut Has
                 Ok(true) => {}
                 Ok(false) => continue,
                 Err(error) => {
-                    tracing::warn!(target: "warning", %error, "a mailbox could not be made; it is tried again");
+                    tracing::warn!(target: "warning", %error,
+                        "cannot create a mailbox; will retry");
                     return;
                 }
             }

@@ -32,21 +32,26 @@ async fn scrub_and_collect(store: &Store) {
             metrics::gauge!("posthouse_bodies_missing", "store" => store)
                 .set(scrub.missing.len() as f64);
             for (body, reason) in &scrub.damaged {
-                tracing::error!(target: "error", ?body, reason, "a stored body is damaged on this disk; other copies are used where there are any");
+                tracing::error!(target: "error", ?body, reason,
+                    "a message body is damaged on this disk; other replicas are used if available");
             }
             for body in &scrub.missing {
-                tracing::error!(target: "error", ?body, "a stored body is missing on this disk; other copies are used where there are any");
+                tracing::error!(target: "error", ?body,
+                    "a message body is missing from this disk; other replicas are used if \
+                     available");
             }
-            tracing::info!(target: "operation", sound = scrub.intact, damaged = scrub.damaged.len(), missing = scrub.missing.len(), "stored bodies were verified");
+            tracing::info!(target: "operation", sound = scrub.intact, damaged = scrub.damaged.len(), missing = scrub.missing.len(),
+                "message bodies verified");
         }
         Err(error) => {
-            tracing::warn!(target: "warning", %error, "stored bodies could not be verified")
+            tracing::warn!(target: "warning", %error, "cannot verify the message bodies")
         }
     }
     match store.collect_garbage().await {
         Ok(collection) => {
-            tracing::info!(target: "operation", bodies = collection.bodies, bytes = collection.bytes, "space was given back");
+            tracing::info!(target: "operation", bodies = collection.bodies, bytes = collection.bytes,
+                "disk space reclaimed");
         }
-        Err(error) => tracing::warn!(target: "warning", %error, "no space could be given back"),
+        Err(error) => tracing::warn!(target: "warning", %error, "cannot reclaim disk space"),
     }
 }

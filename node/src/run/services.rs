@@ -92,7 +92,7 @@ pub(super) async fn run(
         tokio::select! {
             () = stop.cancelled() => break Ok(ExitReason::Stopped),
             ended = tasks.join_next() => {
-                break ended.context("no service is turned on in node.toml")?.map(|()| ExitReason::Stopped);
+                break ended.context("no service is enabled in node.toml")?.map(|()| ExitReason::Stopped);
             }
             Some(Ok((port, listener))) = pending_binds.join_next() => {
                 bound.extend(listener.local_addr().map(|address| (port, address)));
@@ -109,7 +109,8 @@ pub(super) async fn run(
     let drained =
         timeout(DRAIN_TIMEOUT, async { while tasks.join_next().await.is_some() {} }).await;
     if drained.is_err() {
-        tracing::warn!(target: "warning", "some connections did not end in time and were cut");
+        tracing::warn!(target: "warning",
+            "some connections were still open at the shutdown timeout and were closed");
     }
     outcome
 }

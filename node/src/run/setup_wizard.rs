@@ -47,7 +47,7 @@ pub(super) async fn run(
         bail!("the admin port is turned off in node.toml: set the node up with `posthouse setup`");
     };
     announce(layout, address, &code)?;
-    signals::notify_ready("waiting for set-up");
+    signals::notify_ready("waiting for setup");
     warn_if_web_ui_missing();
     let stop_wizard = stop.child_token();
     let mut tasks = tokio::task::JoinSet::new();
@@ -82,10 +82,11 @@ pub(super) async fn run(
 fn announce(layout: &DataDirectory, address: SocketAddr, code: &str) -> Result<()> {
     if !(SetupNotice { code: code.to_owned(), port: address.port() }).publish()? {
         println!(
-            "This node is not set up yet. Open  https://{address}/  and give this code:  {code}"
+            "This node is not set up yet. Open  https://{address}/  and enter this code:  {code}"
         );
         println!(
-            "Or set it up here: posthouse setup --data {} (stop this first).",
+            "To set it up in the terminal instead, stop this process and run: posthouse setup \
+             --data {}",
             layout.data.display()
         );
     }

@@ -8,7 +8,8 @@ use tokio_util::sync::CancellationToken;
 pub(super) fn stop_on_signal(stop: CancellationToken) {
     let signals = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
     let (Ok(mut interrupt), Ok(mut terminate)) = signals else {
-        tracing::error!(target: "error", "signals cannot be caught; the node is stopped by kill only");
+        tracing::error!(target: "error",
+            "cannot install signal handlers; the node cannot shut down gracefully");
         return;
     };
     tokio::spawn(async move {

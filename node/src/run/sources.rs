@@ -89,7 +89,8 @@ fn to_source_report(status: SourceStatus) -> SourceReport {
         missing = withheld.missing;
         let of = withheld.total;
         notes.push(format!(
-            "{missing} of {of} accounts are no longer in the directory; they stay until you confirm it"
+            "{missing} of {of} accounts are no longer in the directory; they are kept until you \
+             confirm their removal"
         ));
     }
     SourceReport { changed: status.changed, disabled: status.disabled, withheld: missing, notes }

@@ -39,7 +39,7 @@ impl ServiceTasks {
         task: impl Future<Output = Result<(), E>> + Send + 'static,
     ) {
         self.running.spawn(async move {
-            task.await.map_err(|error| error.into().context(format!("{name} ended")))
+            task.await.map_err(|error| error.into().context(format!("{name} exited")))
         });
     }
 

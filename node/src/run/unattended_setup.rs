@@ -62,7 +62,7 @@ pub(super) async fn apply_answers_file(
     let retrying_joiner = RetryAwareJoiner { inner: joiner.clone(), may_retry: Arc::default() };
     let mut retries = 0;
     // systemd must not mistake the waits below for a hung start.
-    signals::notify_ready("setting up as the answers say");
+    signals::notify_ready("applying the answers file");
     loop {
         match try_apply(&path, &retrying_joiner, lazy, stop).await {
             Ok(false) => return Ok(UnattendedOutcome::Stopped),
@@ -72,8 +72,9 @@ pub(super) async fn apply_answers_file(
                 return Ok(UnattendedOutcome::Applied);
             }
             Err(error) => {
-                let problem = format!("The answers cannot be applied: {error:#}\n");
-                tracing::warn!(target: "warning", problem = problem.trim_end(), "offered answers");
+                let problem = format!("The answers file cannot be applied: {error:#}\n");
+                tracing::warn!(target: "warning", problem = problem.trim_end(),
+                    "unattended setup failed");
                 // A failure to write the error file is ignored, because a full disk must not cause
                 // another set-up attempt.
                 let _ =
@@ -84,7 +85,7 @@ pub(super) async fn apply_answers_file(
             erase_answers(&path);
             return Ok(UnattendedOutcome::NoUsableAnswers);
         }
-        signals::notify_ready("waiting for the cluster to answer");
+        signals::notify_ready("waiting for the cluster to respond");
         tokio::select! {
             () = stop.cancelled() => return Ok(UnattendedOutcome::Stopped),
             () = clock.sleep(JOIN_BACKOFF.delay(retries)) => retries += 1,
@@ -129,7 +130,7 @@ async fn wait_for_network() {
 
 fn erase_answers(path: &Path) {
     if let Err(error) = erase(path) {
-        tracing::error!(target: "error", ?error, "answers cannot be removed");
+        tracing::error!(target: "error", "cannot delete the answers file: {error:#}");
     }
 }
 
@@ -224,7 +225,7 @@ mod tests {
         assert_eq!(outcome, UnattendedOutcome::Stopped);
         assert!(folder.path().join(ANSWERS_FILE).exists());
         let problem = fs::read_to_string(folder.path().join(ANSWERS_ERROR_FILE)).unwrap();
-        assert!(problem.contains("can be reached"), "{problem}");
+        assert!(problem.contains("no cluster member is reachable"), "{problem}");
     }
 
     #[tokio::test]

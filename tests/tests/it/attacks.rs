@@ -376,7 +376,7 @@ fn disabling_a_user_ends_open_connections_and_sessions() {
 fn restart_invalidates_setup_code_and_cookie() {
     let mut node =
         TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() }).unwrap();
-    let line = node.wait_for_log(&["give this code"]).unwrap();
+    let line = node.wait_for_log(&["enter this code"]).unwrap();
     let code = line.rsplit(' ').next().unwrap().to_owned();
     let submit_code = |node: &TestNode, cookie: &str, code: &str| {
         http(node, "POST", "/api/v1/setup/code", cookie, &json!({ "code": code }))

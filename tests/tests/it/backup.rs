@@ -41,7 +41,7 @@ fn lost_cluster_is_restored_on_one_node_and_accepts_new_nodes() {
     // The backup contains the mailboxes of both stores, whichever node creates it.
     run_ok(cluster.node(2), &["backup", "create"], &file);
     assert!(cluster.deliver(1, "anna", "later").unwrap().starts_with("250"));
-    let shown = cluster.node(2).json(["audit", "took a backup"]).unwrap();
+    let shown = cluster.node(2).json(["audit", "backed up"]).unwrap();
     assert_eq!(shown.as_array().unwrap().len(), 1, "{shown}");
     let text = run_ok(cluster.node(2), &["backup", "check"], &file);
     assert!(text.contains("4 mailboxes with 2 messages"), "{text}");
@@ -49,7 +49,7 @@ fn lost_cluster_is_restored_on_one_node_and_accepts_new_nodes() {
     cluster.kill(1).unwrap();
     cluster.kill(2).unwrap();
     let (restored, text) = run(cluster.node(1), &["backup", "restore"], &file);
-    assert!(!restored && text.contains("set up already; nothing was changed"), "{text}");
+    assert!(!restored && text.contains("already set up; nothing was changed"), "{text}");
     cluster.node(1).wipe_data().unwrap();
     let text = run_ok(cluster.node(1), &["backup", "restore"], &file);
     assert!(text.contains("This is") && text.contains("2 messages are back"), "{text}");
@@ -97,7 +97,7 @@ fn interrupted_restore_leaves_a_blank_node() {
     fs::remove_file(node.data().join("node.toml")).unwrap();
     node.options_mut().no_answers = true;
     node.spawn().unwrap();
-    assert!(node.log().contains("this node is blank again"), "{}", node.log());
+    assert!(node.log().contains("reset to its unconfigured state"), "{}", node.log());
     // The node starts listening shortly before it logs this line.
     node.wait_for_log(&["not set up yet"]).unwrap();
 }

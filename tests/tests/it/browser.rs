@@ -271,9 +271,9 @@ fn a_fresh_node_joins_in_the_browser() -> Result<()> {
 /// Returns the set-up code that an unconfigured node prints on its console.
 fn setup_code(node: &TestNode) -> Result<String> {
     // The node starts listening shortly before it logs the code.
-    let log = node.wait_for_log(&["give this code:"]).map(|_| node.log())?;
+    let log = node.wait_for_log(&["enter this code:"]).map(|_| node.log())?;
     let code =
-        log.split_once("give this code:").and_then(|(_, rest)| rest.split_whitespace().next());
+        log.split_once("enter this code:").and_then(|(_, rest)| rest.split_whitespace().next());
     code.map(str::to_owned).with_context(|| format!("the node shows no code: {log}"))
 }
 

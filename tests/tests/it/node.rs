@@ -81,7 +81,7 @@ fn setting_up_twice_is_refused_and_changes_nothing() {
         .output()
         .unwrap();
     assert!(!output.status.success());
-    assert!(String::from_utf8_lossy(&output.stderr).contains("set up already"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("already set up"));
     node.spawn().unwrap();
     assert_eq!(node.json(["user", "list"]).unwrap()["total"], 4);
 }
@@ -261,11 +261,11 @@ fn all_services_enable_tcp_keepalive() {
 fn new_node_has_a_unique_setup_code() {
     let waiting =
         TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() }).unwrap();
-    let log = waiting.wait_for_log(&["give this code"]).unwrap();
+    let log = waiting.wait_for_log(&["enter this code"]).unwrap();
     let code = log.rsplit(' ').next().unwrap();
     assert_eq!(code.len(), 14, "{log}");
     let other = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() }).unwrap();
-    let other = other.wait_for_log(&["give this code"]).unwrap();
+    let other = other.wait_for_log(&["enter this code"]).unwrap();
     assert_ne!(other.rsplit(' ').next().unwrap(), code, "every node has a code of its own");
 }
 

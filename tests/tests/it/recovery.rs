@@ -71,11 +71,11 @@ fn recover_on_survivor(cluster: &mut TestCluster, survivor: usize, lost: &[usize
         Ok(String::from_utf8_lossy(&plan.stdout).into_owned())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
-    let year = "has what was changed until 20";
-    let copy = format!("the copy on node {survivor}");
+    let year = "has the changes until 20";
+    let copy = format!("the replica on node {survivor}");
     let last = lost.last().unwrap();
     for wanted in
-        [year, &copy, "came and was changed until 20", &format!("{last} had accepted any")]
+        [year, &copy, "messages and changes until 20", &format!("{last} had accepted any")]
     {
         assert!(plan.contains(wanted), "{wanted} is missing in:\n{plan}");
     }
@@ -85,7 +85,7 @@ fn recover_on_survivor(cluster: &mut TestCluster, survivor: usize, lost: &[usize
     let stores = status["stores"].as_array().unwrap();
     assert!(stores.iter().all(|store| store["quorum"] == true), "{status:#}");
     let again = run_failing(cluster.node(survivor), &["cluster", "recover", "--yes"]);
-    assert!(again.contains("nothing stands still"), "{again}");
+    assert!(again.contains("nothing to recover"), "{again}");
 }
 
 /// Checks the status on node 2 after the loss of node 1, which was the only voter of store 1 and of
@@ -103,7 +103,7 @@ fn check_status_names_last_replicas(cluster: &TestCluster) -> anyhow::Result<()>
     let nodes = status["nodes"].as_array().context("no nodes")?;
     let output_text = nodes[1]["what_if_lost"].as_str().context("nothing is said")?;
     ensure!(
-        output_text.contains("store 1 stands still already, and this is perhaps"),
+        output_text.contains("store 1 is already unavailable, and this may be"),
         "{output_text}"
     );
     Ok(())
@@ -136,7 +136,7 @@ fn corrupt_databases_are_rebuilt_from_other_nodes() {
         let quarantined = data.join(folder).join("damaged").join(name);
         assert!(quarantined.exists(), "{} is kept for a while", quarantined.display());
     }
-    cluster.node(3).wait_for_log(&["store", "was lost and is filled anew"]).unwrap();
+    cluster.node(3).wait_for_log(&["store", "was lost and is being restored"]).unwrap();
     cluster.kill(1).unwrap();
     expect_messages(&cluster, 3, "anna", &["before", "meanwhile"]);
 }
@@ -200,7 +200,7 @@ fn mailbox_lost_with_its_store_is_recreated_in_previous_store() {
     let loss = "only replica of store 3 with 1 mailboxes: they would be lost";
     wait(TIMEOUT, || {
         let refusal = run_failing(cluster.node(1), &["cluster", "remove", "3", "--yes"]);
-        ensure!(refusal.contains(loss) && !refusal.contains("no majority"), "{refusal}");
+        ensure!(refusal.contains(loss) && !refusal.contains("no quorum"), "{refusal}");
         Ok(())
     })
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
@@ -218,12 +218,12 @@ fn survivor_of_three_nodes_recovers_from_permanent_quorum_loss() {
     }
     cluster.wait_until_healthy().unwrap();
     let refusal = run_failing(cluster.node(3), &["cluster", "recover", "--lost", "1,2", "--yes"]);
-    assert!(refusal.contains("node 1 (n1.example.test) answers"), "{refusal}");
+    assert!(refusal.contains("node 1 (n1.example.test) is responding"), "{refusal}");
     cluster.kill(1).unwrap();
     cluster.kill(2).unwrap();
     wait(TIMEOUT, || {
         let refusal = run_failing(cluster.node(3), &["cluster", "recover", "--lost", "1", "--yes"]);
-        ensure!(refusal.contains("name it as lost, too"), "{refusal}");
+        ensure!(refusal.contains("declare it lost as well"), "{refusal}");
         Ok(())
     })
     .unwrap();
@@ -302,7 +302,13 @@ fn ca_rotation_completes_under_load_and_across_node_restart() {
     assert!(failures.is_empty(), "{failures:?}");
     for (number, began) in (1..).zip(began) {
         let log = cluster.node(number).log().split_off(began);
-        let failures = ["cannot be reached", "cannot be renewed", "certificate is not"];
+        let failures = [
+            "cannot be reached",
+            "node is unreachable",
+            "cannot renew the connection",
+            "certificate is not",
+            "certificate was not issued",
+        ];
         let bad = log.lines().find(|line| failures.iter().any(|text| line.contains(text)));
         assert_eq!(bad, None, "node {number}");
     }
@@ -342,7 +348,7 @@ fn node_that_missed_ca_rotation_rejoins_with_its_data() {
     deliver(&cluster, 2, "anna", "meanwhile");
     // The node serves its local data and reports how to rejoin.
     cluster.restart(3).unwrap();
-    cluster.node(3).wait_for_log(&["authority", "posthouse join --again CODE"]).unwrap();
+    cluster.node(3).wait_for_log(&[" CA ", "posthouse join --again CODE"]).unwrap();
     for node in [1, 3] {
         let warnings = cluster.status(node).unwrap()["warnings"].to_string();
         assert!(warnings.contains("posthouse join --again CODE"), "node {node}: {warnings}");

@@ -89,7 +89,7 @@ fn older_release_refuses_newer_data_format() -> Result<()> {
     let text = std::fs::read_to_string(&format)?;
     std::fs::write(&format, r#"{"format":99,"program":"9.9.9"}"#)?;
     let error = node.spawn().err().context("the node started")?.to_string();
-    ensure!(error.contains("newer program (9.9.9, format 99)"), "{error}");
+    ensure!(error.contains("newer version of Posthouse (9.9.9, format 99)"), "{error}");
     std::fs::write(&format, text)?;
     node.spawn()
 }

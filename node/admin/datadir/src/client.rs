@@ -34,9 +34,12 @@ impl AdminClient {
         let address = *[Port::Admin, Port::Https]
             .iter()
             .find_map(|port| addresses.get(port))
-            .context("the node has no admin port: turn it on in node.toml")?;
+            .context("the node has no admin port: enable it in node.toml")?;
         let token = LocalToken::read(&layout.data).with_context(|| {
-            format!("no node runs on {}, or it belongs to another user", layout.data.display())
+            format!(
+                "no node is running in {}, or it belongs to another user",
+                layout.data.display()
+            )
         })?;
         Ok(Self { address, token, tls: tls_client(&layout.tls())? })
     }
@@ -48,7 +51,7 @@ impl AdminClient {
         if bytes.is_empty() {
             return Ok(Value::Null);
         }
-        serde_json::from_slice(&bytes).context("the node's answer is not JSON")
+        serde_json::from_slice(&bytes).context("the node's response is not valid JSON")
     }
 
     /// Sends `body` with the given content type to an API path and returns the response body.
@@ -115,7 +118,7 @@ impl AdminClient {
         };
         endpoint.send(request).await.map_err(|error| match error {
             HttpError::Connect(error) => anyhow!(error).context(format!(
-                "no node answers at {}: start it with `posthouse run`",
+                "no node is responding at {}: start it with `posthouse run`",
                 self.address
             )),
             other => other.into(),
@@ -124,7 +127,7 @@ impl AdminClient {
 }
 
 fn body_error(error: HttpError) -> anyhow::Error {
-    anyhow!("the answer broke off: {error}")
+    anyhow!("the response was interrupted: {error}")
 }
 
 /// Returns the whole response body, or the error that it describes.
@@ -143,14 +146,14 @@ pub async fn check_ready(layout: &DataDirectory, timeout: Duration) -> Result<()
     let client = AdminClient::new(&layout.data)?;
     let answer = client.request(Method::GET, "/readyz?exclude=disk", "text/plain", Vec::new());
     let answer = tokio::time::timeout(timeout, answer).await;
-    answer.map_err(|_| anyhow!("it takes connections and does not answer"))?.map(drop)
+    answer.map_err(|_| anyhow!("it accepts connections but does not respond"))?.map(drop)
 }
 
 /// Returns the listening addresses of the running node.
 pub fn addresses(layout: &DataDirectory) -> Result<BTreeMap<Port, SocketAddr>> {
     let path = layout.addresses();
     let text = fs::read_to_string(&path).with_context(|| {
-        format!("no node runs on {}: start it with `posthouse run`", layout.data.display())
+        format!("no node is running in {}: start it with `posthouse run`", layout.data.display())
     })?;
     serde_json::from_str(&text).with_context(|| format!("{} is damaged", path.display()))
 }
@@ -180,7 +183,7 @@ fn parse_problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
             // Endpoints outside the API, such as `/readyz`, respond with a few lines of plain text.
             let lines: Vec<_> = std::str::from_utf8(bytes).unwrap_or("").lines().collect();
             match lines.is_empty() {
-                true => format!("the node answered {status}"),
+                true => format!("the node responded with {status}"),
                 false => lines.join("; "),
             }
         }
@@ -205,7 +208,9 @@ pub fn tls_client(folder: &Path) -> Result<Arc<ClientConfig>> {
         if trusted.iter().any(|trusted| trusted.as_ref() == server.end_entity.as_ref()) {
             return Ok(());
         }
-        Err(rustls::Error::General("this is not the certificate in the node's folder".to_owned()))
+        Err(rustls::Error::General(
+            "the certificate does not match the one in the node's data directory".to_owned(),
+        ))
     })?)
 }
 
@@ -226,7 +231,7 @@ mod tests {
         let accepted =
             tokio::spawn(async move { listener.accept().await.map(|(stream, _)| stream) });
         let error = check_ready(&layout, Duration::from_millis(300)).await.unwrap_err();
-        assert!(error.to_string().contains("does not answer"), "{error:#}");
+        assert!(error.to_string().contains("does not respond"), "{error:#}");
         assert!(accepted.await.unwrap().is_ok(), "it was never asked");
     }
 }

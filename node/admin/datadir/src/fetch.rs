@@ -24,44 +24,44 @@ pub async fn open(
     url: &str,
     policy: AddressPolicy,
 ) -> Result<(DownloadReader, JoinHandle<Result<()>>)> {
-    let mut url: Uri = url.parse().context("this is not a URL")?;
+    let mut url: Uri = url.parse().context("invalid URL")?;
     ensure!(
         matches!(url.scheme_str(), Some("http" | "https")),
-        "this is not a URL of a web server"
+        "the URL must begin with http:// or https://"
     );
     for _ in 0..=MAX_REDIRECTS {
         let response = timeout(READ_TIMEOUT, get(&url, policy))
             .await
-            .context("the server does not answer")??;
+            .context("the server did not respond")??;
         let status = response.status();
         if status.is_redirection() {
             url = redirect_target(&url, &response)?;
             continue;
         }
-        ensure!(status.is_success(), "the server answered {status}");
+        ensure!(status.is_success(), "the server responded with {status}");
         let (sender, receiver) = mpsc::channel(BUFFERED_CHUNKS);
         let transfer = async {
             let done = timeout(DOWNLOAD_TIMEOUT, transfer(response.into_body(), sender)).await;
-            done.context("the transfer takes too long")?
+            done.context("the download timed out")?
         };
         let transfer = tokio::spawn(transfer);
         return Ok((DownloadReader { receiver, current: Bytes::new() }, transfer));
     }
-    bail!("the server sends around in circles")
+    bail!("too many redirects")
 }
 
 fn redirect_target(from: &Uri, response: &Response<Incoming>) -> Result<Uri> {
     let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
-    let location = location.context("the server does not say where it sends to")?;
+    let location = location.context("the server sent a redirect without a Location header")?;
     let to: Uri = location.parse()?;
     let known = matches!(to.scheme_str(), Some("http" | "https"));
     let path = location.starts_with('/') && !location.starts_with("//");
-    ensure!(known || path, "the server sends to what is neither a URL nor a path");
+    ensure!(known || path, "the server redirected to a location that is neither a URL nor a path");
     if to.authority().is_some() {
         // A redirect must not downgrade HTTPS to HTTP.
         ensure!(
             from.scheme_str() != Some("https") || to.scheme_str() == Some("https"),
-            "the server sends to an unprotected place"
+            "the server redirected from HTTPS to an unencrypted URL"
         );
         return Ok(to);
     }
@@ -78,7 +78,9 @@ async fn get(url: &Uri, policy: AddressPolicy) -> Result<Response<Incoming>> {
 async fn transfer(mut body: Incoming, chunks: mpsc::Sender<Bytes>) -> Result<()> {
     loop {
         let chunk = timeout(READ_TIMEOUT, http::next_chunk(&mut body)).await;
-        let chunk = chunk.context("the server fell silent")?.context("the transfer broke off")?;
+        let chunk = chunk
+            .context("the server stopped sending data")?
+            .context("the download was interrupted")?;
         let Some(data) = chunk else { return Ok(()) };
         // Sending fails only if the reader has been dropped, in which case the rest is not needed.
         if chunks.send(data).await.is_err() {

@@ -54,7 +54,9 @@ pub fn check(data: &Path) -> Result<()> {
         && !can_read(stored.readable_since.unwrap_or(stored.format))
     {
         bail!(
-            "{} was written by a newer program ({}, format {}); this one ({program}) knows formats up to {FORMAT_VERSION}. Nothing was touched: start the newer program again",
+            "{} was written by a newer version of Posthouse ({}, format {}); this version \
+             ({program}) supports formats up to {FORMAT_VERSION}. Nothing was changed: start the \
+             newer version again",
             data.display(),
             stored.program,
             stored.format
@@ -91,7 +93,7 @@ mod tests {
         check(folder.path()).unwrap();
         fs::write(folder.path().join(FORMAT_FILE), r#"{"format":99,"program":"9.0.0"}"#).unwrap();
         let error = check(folder.path()).unwrap_err().to_string();
-        assert!(error.contains("newer program (9.0.0, format 99)"), "{error}");
+        assert!(error.contains("newer version of Posthouse (9.0.0, format 99)"), "{error}");
         assert!(fs::read_to_string(folder.path().join(FORMAT_FILE)).unwrap().contains("99"));
     }
 

@@ -32,7 +32,7 @@ impl DataDirectory {
     pub fn create(data: &Path) -> Result<Self> {
         fs::create_dir_all(data).with_context(|| {
             format!(
-                "the data folder {} cannot be made: choose one that is writable",
+                "cannot create the data directory {}: choose a writable location",
                 data.display()
             )
         })?;
@@ -54,7 +54,10 @@ impl DataDirectory {
             bail!("{} belongs to another user: run this as root, or as that user", data.display());
         }
         if !data.join("log").is_dir() {
-            bail!("{} is not the data folder of a node: name it with --data", data.display());
+            bail!(
+                "{} is not the data directory of a node: specify the directory with --data",
+                data.display()
+            );
         }
         Ok(Self { data: data.canonicalize()? })
     }

@@ -28,20 +28,25 @@ impl FromStr for PortChange {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (name, setting) = text.split_once('=').ok_or("such as pop3=off or smtp=2525")?;
+        let (name, setting) =
+            text.split_once('=').ok_or("expected SERVICE=PORT, such as pop3=off or smtp=2525")?;
         let port = Port::all().find(|port| port.name() == name.trim()).ok_or_else(|| {
             let all: Vec<_> = Port::all().map(Port::name).collect();
-            format!("there is no service {name}; there are: {}", all.join(", "))
+            format!("unknown service {name}; the services are: {}", all.join(", "))
         })?;
         let to = match setting.trim() {
             "usual" => PortSetting::Usual,
             "off" if port == Port::Admin => {
-                return Err("without its port nobody could administer the node".to_owned());
+                return Err(
+                    "the admin port cannot be turned off, because the node could no longer be \
+                     administered"
+                        .to_owned(),
+                );
             }
             "off" => PortSetting::Off,
             number => match number.parse() {
                 Ok(number) if number > 0 => PortSetting::Number(number),
-                _ => return Err("a port from 1 to 65535, off or usual is needed".to_owned()),
+                _ => return Err("expected a port from 1 to 65535, off or usual".to_owned()),
             },
         };
         Ok(Self { port, to })
@@ -133,8 +138,8 @@ mod tests {
     fn invalid_or_conflicting_port_changes_are_rejected() {
         for (change, expected) in [
             ("smtp=143", "smtp and imap"),
-            ("admin=off", "nobody could administer"),
-            ("gopher=70", "no service gopher"),
+            ("admin=off", "no longer be administered"),
+            ("gopher=70", "unknown service gopher"),
             ("smtp=0", "from 1 to 65535"),
             ("smtp=x", "from 1 to 65535"),
             ("smtp", "such as"),

@@ -72,8 +72,8 @@ impl UpdateOutcome {
     /// Describes the result in one sentence.
     pub fn describe(&self) -> String {
         match self.kept {
-            true => format!("Last update {} was kept", self.version),
-            false => format!("Last update {} was taken back: {}", self.version, self.reason),
+            true => format!("Last update {} succeeded", self.version),
+            false => format!("Last update {} was rolled back: {}", self.version, self.reason),
         }
     }
 }

@@ -45,7 +45,7 @@ where
     B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
 {
     let url = request.uri().clone();
-    let host = url.host().context("the URL names no server")?;
+    let host = url.host().context("the URL has no host name")?;
     let secure = url.scheme_str() == Some("https");
     let port = url.port_u16().unwrap_or(if secure { 443 } else { 80 });
     let bare = host.trim_matches(['[', ']']);
@@ -62,15 +62,15 @@ where
     };
     endpoint.send(request).await.map_err(|error| match error {
         HttpError::Connect(error) => anyhow!(error).context(unreachable()),
-        HttpError::Tls(error) => anyhow!(error).context("the server cannot be trusted"),
+        HttpError::Tls(error) => anyhow!(error).context("the server's certificate is not trusted"),
         other => other.into(),
     })
 }
 
 /// Returns a TLS configuration that trusts the system's CAs.
 pub fn system_tls() -> Result<Arc<ClientConfig>> {
-    let certificates =
-        CertificateDer::pem_file_iter(SYSTEM_CA_BUNDLE).context("this machine trusts nobody")?;
+    let certificates = CertificateDer::pem_file_iter(SYSTEM_CA_BUNDLE)
+        .context("cannot load this machine's trusted CA certificates")?;
     tls_config(certificates.flatten())
 }
 

@@ -90,8 +90,9 @@ pub fn verifying(ca: &str) -> Result<Arc<ClientConfig>, String> {
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     } else {
         for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
-            let certificate = certificate.map_err(|error| format!("the authority: {error}"))?;
-            roots.add(certificate).map_err(|error| format!("the authority: {error}"))?;
+            let certificate =
+                certificate.map_err(|error| format!("invalid CA certificate: {error}"))?;
+            roots.add(certificate).map_err(|error| format!("invalid CA certificate: {error}"))?;
         }
     }
     let provider = Arc::new(ring::default_provider());

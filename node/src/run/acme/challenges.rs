@@ -26,7 +26,8 @@ pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls) {
             let orders = orders.map(|bytes| AcmeState::from_bytes(&bytes)).unwrap_or_default();
             if orders.challenges != installed {
                 if let Err(error) = install_challenges(&tls, &orders.challenges) {
-                    tracing::error!(target: "error", "an authority gets no answer: {error:#}");
+                    tracing::error!(target: "error",
+                        "cannot respond to an ACME challenge: {error:#}");
                 }
                 installed = orders.challenges;
             }
@@ -43,7 +44,7 @@ fn install_challenges(tls: &ServerTls, challenges: &[(String, String)]) -> Resul
 /// (RFC 8737 §3).
 fn challenge_certificate(name: &str, hash: &str) -> Result<(String, Vec<u8>, Vec<u8>)> {
     let hash = from_hex(hash).context("the hash is damaged")?;
-    ensure!(hash.len() == 32, "the hash is not one of SHA-256");
+    ensure!(hash.len() == 32, "the hash is not a SHA-256 hash");
     let mut params = CertificateParams::new(vec![name.to_owned()])?;
     params.custom_extensions = vec![CustomExtension::new_acme_identifier(&hash)];
     let key = KeyPair::generate()?;

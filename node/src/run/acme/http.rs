@@ -42,7 +42,9 @@ impl AcmeHttpClient {
         } else {
             let read = CertificateDer::pem_slice_iter(ca_pem.as_bytes());
             let read = read.collect::<Result<Vec<_>, _>>();
-            web_client::tls_config(read.context("tls.acme.authorities is not PEM")?.into_iter())?
+            web_client::tls_config(
+                read.context("tls.acme.trusted_cas is not valid PEM")?.into_iter(),
+            )?
         };
         Ok(Self { tls, retry_after: Arc::default() })
     }
@@ -59,17 +61,17 @@ impl AcmeHttpClient {
     {
         ensure!(
             request.uri().scheme_str() == Some("https"),
-            "the directory URL of an authority begins with https://"
+            "the ACME directory URL must begin with https://"
         );
         let exchange = async {
             let response =
                 web_client::send_request(request, AddressPolicy::Any, || Ok(self.tls.clone()))
                     .await?;
             let response = read_body(response, MAX_RESPONSE_BYTES, None).await;
-            response.map_err(|error| anyhow::anyhow!("the answer broke off: {error}"))
+            response.map_err(|error| anyhow::anyhow!("the response was interrupted: {error}"))
         };
         let response = timeout(REQUEST_TIMEOUT, exchange).await;
-        let (parts, body) = response.context("the authority does not answer")??.into_parts();
+        let (parts, body) = response.context("the CA did not respond")??.into_parts();
         if matches!(parts.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
             let retry_after = parts
                 .headers

@@ -138,14 +138,15 @@ async fn attempt(
 /// none.
 async fn fetch_terms_url(https: &AcmeHttpClient, directory: &str) -> Result<String> {
     let request = Request::get(directory).body(Empty::<Bytes>::new());
-    let mut response = https.send(request.map_err(|_| anyhow!("{directory:?} is no URL"))?).await?;
+    let mut response =
+        https.send(request.map_err(|_| anyhow!("{directory:?} is not a valid URL"))?).await?;
     let body = response.body.into_bytes().await.map_err(|error| anyhow!("{error}"))?;
     let read = serde_json::from_slice::<Value>(&body).ok();
     let read =
         read.filter(|read| response.parts.status.is_success() && read["newOrder"].is_string());
     let read = read.ok_or_else(|| {
         anyhow!(
-            "{directory} is not the directory URL of an authority (it answers {})",
+            "{directory} is not an ACME directory URL (the server responded with {})",
             response.parts.status
         )
     })?;
@@ -200,7 +201,8 @@ async fn complete_challenges(
         let challenge = authorization.challenge(ChallengeType::TlsAlpn01);
         let challenge = challenge.ok_or_else(|| {
             anyhow!(
-                "this authority does not ask port 443 (tls-alpn-01) for {name}: choose another one"
+                "this CA does not offer the tls-alpn-01 challenge (port 443) for {name}: choose \
+                 another CA"
             )
         })?;
         let hash = to_hex(challenge.key_authorization().digest().as_ref());
@@ -238,7 +240,7 @@ async fn authorization_error(order: &mut Order) -> anyhow::Error {
         problems.extend(errors.map(|problem| format!("{name}: {}", explain_problem(problem))));
     }
     match problems.as_slice() {
-        [] => anyhow!("the authority refuses the order and does not say why"),
+        [] => anyhow!("the CA rejected the order without giving a reason"),
         problems => anyhow!("{}", problems.join("; ")),
     }
 }
@@ -261,22 +263,24 @@ fn explain_problem(problem: &Problem) -> String {
     let said = problem.detail.as_deref().unwrap_or("no reason given").trim_end_matches('.');
     let todo = match problem_type(problem) {
         "connection" | "unauthorized" | "incorrectResponse" | "tls" => {
-            "Each address that the name has in the public DNS must lead to port 443 of the nodes from outside, and what stands in front has to pass TLS on as it is"
+            "Every public DNS address of the name must reach port 443 of the nodes from the \
+             Internet, and any proxy or load balancer must pass TLS through unchanged"
         }
-        "dns" => "The name needs an address in the public DNS",
-        "caa" => "The CAA record of the domain does not allow this authority",
+        "dns" => "The name needs an A or AAAA record in public DNS",
+        "caa" => "The CAA record of the domain does not allow this CA",
         "rejectedIdentifier" | "unsupportedIdentifier" => {
-            "Name in tls.acme.names only what this authority certifies: no internal names"
+            "List in tls.acme.names only names that this CA certifies, and no internal names"
         }
-        "rateLimited" => "The authority had too many orders: it is asked again when it has rested",
+        "rateLimited" => "The CA's rate limit was reached: the order will be retried later",
         "externalAccountRequired" => {
-            "This authority wants an account that was made there, which is not possible here: choose another one"
+            "This CA requires external account binding, which Posthouse does not support: choose \
+             another CA"
         }
-        "invalidContact" | "unsupportedContact" => "Look at tls.acme.contact",
+        "invalidContact" | "unsupportedContact" => "Check tls.acme.contact",
         "userActionRequired" => {
             "The terms of service have changed: read them, and set tls.acme.agreed again"
         }
-        _ => return format!("the authority says: {said}"),
+        _ => return format!("the CA reported: {said}"),
     };
-    format!("the authority says: {said}. {todo}")
+    format!("the CA reported: {said}. {todo}")
 }

@@ -95,7 +95,7 @@ fn unusable_issued_certificate_is_reported_with_its_cause() {
     for (pair, expected) in [
         (pair(&all, 1, 89), None),
         (pair(&all[..1], 1, 89), Some("without mx.example.test")),
-        (pair(&all, 89, 1), Some("Look at the clock")),
+        (pair(&all, 89, 1), Some("Check the clock")),
         (other_key, Some("cannot be used")),
     ] {
         let problem = certificate_problem(&pair, &ours, now);

@@ -53,7 +53,9 @@ impl Cluster {
         let addresses = self.addresses_for_code();
         if addresses.is_empty() {
             return Err(ClusterError::Refused(
-                "no address is known under which this node can be reached: set `advertise` in node.toml".into(),
+                "this node has no known address at which other nodes can reach it: set \
+                 `advertise` in node.toml"
+                    .into(),
             ));
         }
         let fingerprint = self.issuer_fingerprint(&authorities);

@@ -66,7 +66,7 @@ pub(super) fn data_loss_warnings(directory: &Directory, node: u64) -> Vec<String
     unreplicated
         .map(|store| {
             format!(
-                "what store {} has of the archive would be lost: it has no other replica",
+                "the archive data in store {} would be lost: the store has no other replica",
                 store.id.0
             )
         })
@@ -74,5 +74,5 @@ pub(super) fn data_loss_warnings(directory: &Directory, node: u64) -> Vec<String
 }
 
 fn warn(error: &posthouse_archive::ArchiveError) {
-    tracing::warn!(target: "warning", %error, "the upkeep of the archive is put off");
+    tracing::warn!(target: "warning", %error, "archive maintenance deferred");
 }

@@ -84,12 +84,12 @@ impl ClusterCas {
         let mut all = Vec::new();
         while let Some((length, rest)) = bytes.split_first_chunk::<4>() {
             let length = u32::from_be_bytes(*length) as usize;
-            let (one, rest) = rest.split_at_checked(length).context("cut off")?;
+            let (one, rest) = rest.split_at_checked(length).context("the data is truncated")?;
             all.push(CertificateAuthority::from_bytes(one)?);
             bytes = rest;
         }
         let mut all = all.into_iter();
-        let newest = all.next().context("there is none")?;
+        let newest = all.next().context("the data contains no CA")?;
         Ok(Self { newest, older: all.next() })
     }
 }
@@ -99,12 +99,11 @@ impl Cluster {
     /// directory, returns the CA that the node created locally.
     pub(super) fn cluster_cas(&self) -> Result<ClusterCas> {
         if let Some(bytes) = self.parts.auth.secret(CA_SECRET) {
-            return ClusterCas::from_bytes(&bytes)
-                .context("the cluster's authority cannot be read");
+            return ClusterCas::from_bytes(&bytes).context("the cluster CA cannot be read");
         }
         let pending = self.pending_ca.lock();
         let pending =
-            pending.as_ref().context("the cluster's authority is not in the directory yet")?;
+            pending.as_ref().context("the cluster CA is not in the configuration database yet")?;
         Ok(ClusterCas { newest: CertificateAuthority::from_bytes(pending)?, older: None })
     }
 
@@ -152,7 +151,7 @@ impl Cluster {
             let key = self.identity.lock().key.clone();
             trust.certificate = issuer.issue_certificate(key.public_key(), node, now, VALIDITY)?;
             self.links.set_certificate(trust.certificate.clone())?;
-            tracing::info!(target: "operation", "this node's certificate for other nodes was renewed");
+            tracing::info!(target: "operation", "this node's cluster certificate was renewed");
         }
         self.save_trust(trust)
     }

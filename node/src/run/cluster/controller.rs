@@ -37,7 +37,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         }
         cluster.try_to_leave().await;
         if let Err(error) = cluster.publish_ca().await {
-            tracing::debug!(target: "debug", "the authority is not in the directory yet: {error:#}");
+            tracing::debug!(target: "debug",
+                "the cluster CA is not in the configuration database yet: {error:#}");
         }
         if cluster.is_controller() {
             cluster.run_controller().await;
@@ -51,7 +52,8 @@ impl Cluster {
     async fn run_controller(&self) {
         let directory = &self.parts.directory;
         if let Some(level) = directory.pending_level() {
-            self.propose_change("all members know it", Change::SetLevel(level)).await;
+            self.propose_change("all members support the feature level", Change::SetLevel(level))
+                .await;
         }
         self.finish_rotation_if_ready().await;
         let view = self.placement_view().await;
@@ -89,7 +91,8 @@ impl Cluster {
     async fn propose_change(&self, why: &str, change: Change) {
         let actor = Actor::System(format!("cluster: {why}"));
         if let Err(error) = self.parts.directory.change(actor, change).await {
-            tracing::warn!(target: "warning", %error, why, "the cluster cannot be kept in order");
+            tracing::warn!(target: "warning", %error, why,
+                "cannot apply an automatic cluster change");
         }
     }
 
@@ -101,7 +104,7 @@ impl Cluster {
         }
         let actor = Actor::System("all members have new certificates".into());
         if let Err(error) = self.finish_rotation(actor).await {
-            tracing::warn!(target: "warning", "the old authority is still trusted: {error:#}");
+            tracing::warn!(target: "warning", "the old cluster CA is still trusted: {error:#}");
         }
     }
 
@@ -210,7 +213,8 @@ pub(super) async fn apply_member_step(group: &Group, step: MemberStep, why: &str
     match done {
         Ok(()) => tracing::info!(target: "operation", group = name, why, "{text}"),
         Err(error) => {
-            tracing::warn!(target: "warning", group = name, why, %error, "not done yet: {text}");
+            tracing::warn!(target: "warning", group = name, why, %error,
+                "membership change deferred: {text}");
         }
     }
 }

@@ -21,7 +21,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         if let (Some(last), Some(time)) = (before, time)
             && let Err(error) = cluster.parts.directory.purge_expired(time.min(last)).await
         {
-            tracing::debug!(target: "debug", %error, "expired sign-on state is kept for now");
+            tracing::debug!(target: "debug", %error, "cleanup of expired sign-in state deferred");
         }
         before = time;
     }

@@ -89,12 +89,15 @@ impl Cluster {
                 let actor = Actor::System(format!("join of {}", request.host));
                 match self.save_claim(actor, *invite, &claim, open.expires, true).await {
                     Ok(()) => {
-                        tracing::info!(target: "security", host = request.host, %from, "a node waits to be let in");
+                        tracing::info!(target: "security", host = request.host, %from,
+                            "a node is waiting for approval to join");
                         claim
                     }
                     // Another node claimed the invite first. The next attempt finds out which one.
                     Err(ChangeError::Refused(ChangeRefusedError::Exists)) => {
-                        return Err(JoinRefusal::NotNow("another node knocks, too".into()));
+                        return Err(JoinRefusal::NotNow(
+                            "another node is requesting to join with the same invite code".into(),
+                        ));
                     }
                     Err(error) => return Err(JoinRefusal::NotNow(error.to_string())),
                 }
@@ -104,7 +107,8 @@ impl Cluster {
             (true, true) => Ok(()),
             (true, false) => Err(JoinRefusal::Unconfirmed(own)),
             (false, _) => {
-                tracing::warn!(target: "security", host = request.host, %from, first = claim.host, "a second node knocked with the same code");
+                tracing::warn!(target: "security", host = request.host, %from, first = claim.host,
+                    "a second node requested to join with the same invite code");
                 Err(JoinRefusal::Claimed(format!("{} at {}", claim.host, claim.from)))
             }
         }
@@ -137,10 +141,11 @@ impl Cluster {
         let open = invites.iter().find(|known| known.id == id && known.is_open());
         let claim = self.claim(&id);
         let (Some(open), Some(claim)) = (open, claim) else {
-            return Err(ClusterError::NotFound("node that waits with this invite".into()));
+            return Err(ClusterError::NotFound("pending join request for this invite".into()));
         };
         if claim.fingerprint != expected_fingerprint {
-            let text = format!("the node that waits has the fingerprint {}", claim.fingerprint);
+            let text =
+                format!("the node awaiting approval has the fingerprint {}", claim.fingerprint);
             return Err(ClusterError::Refused(text));
         }
         let claim = InviteClaim { let_in: true, ..claim };

@@ -69,7 +69,11 @@ impl Cluster {
             Err(ChangeError::Refused(ChangeRefusedError::KeyTaken(node))) => {
                 return self.readmit(invite, node, &request).await;
             }
-            Ok(None) => return Err(JoinRefusal::NotNow("the directory gave no number".into())),
+            Ok(None) => {
+                return Err(JoinRefusal::NotNow(
+                    "the configuration database assigned no node ID".into(),
+                ));
+            }
             Err(error) => return Err(refusal(error)),
         };
         tracing::info!(target: "security", node = joined.node, host = request.host, %from, "a node joined");
@@ -92,19 +96,20 @@ impl Cluster {
         let known = nodes.into_iter().find(|known| known.id == node && known.is_member());
         let known = known.ok_or_else(|| {
             invalid(format!(
-                "node {node} was removed from the cluster; join with an empty data folder"
+                "node {node} was removed from the cluster; join with an empty data directory"
             ))
         })?;
         if !known.host.eq_ignore_ascii_case(&request.host) {
             return Err(invalid(format!(
-                "the key is that of node {node}, which is {}",
+                "the key belongs to node {node}, which is {}",
                 known.host
             )));
         }
-        let actor = Actor::System(format!("return of node {node}"));
+        let actor = Actor::System(format!("rejoin of node {node}"));
         let spent = self.parts.directory.change(actor, Change::RevokeInvite(invite)).await;
         spent.map_err(refusal)?;
-        tracing::info!(target: "security", node, "a member that was away got a new certificate");
+        tracing::info!(target: "security", node,
+            "a member rejoined and received a new certificate");
         let joined = JoinedNode { node, store: StoreId(0) };
         self.admission(joined, request).map_err(|error| JoinRefusal::NotNow(format!("{error:#}")))
     }

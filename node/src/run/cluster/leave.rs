@@ -10,7 +10,8 @@ use posthouse_directory::{Actor, Change, MembershipState};
 use super::{Cluster, api::to_cluster_error, run_blocking};
 
 /// The message that is logged when this node detects its removal.
-pub(in crate::run) const REMOVED_MESSAGE: &str = "this node was removed from the cluster, for good: it stops. To join again, empty its data folder first";
+pub(in crate::run) const REMOVED_MESSAGE: &str = "this node was permanently removed from the \
+    cluster and is stopping. To join again, empty its data directory first";
 /// The marker file that records, across restarts, that an administrator asked this node to leave.
 const LEAVING_MARKER: &str = "leaving";
 
@@ -19,7 +20,7 @@ impl Cluster {
     pub(super) async fn begin_leave(&self, actor: Actor) -> Result<(), ClusterError> {
         let marker = self.layout.links().join(LEAVING_MARKER);
         run_blocking(move || write_file(&marker, b"", false)).await.map_err(|error| {
-            ClusterError::Unavailable(format!("leaving was not noted: {error:#}"))
+            ClusterError::Unavailable(format!("cannot save the request to leave: {error:#}"))
         })?;
         let drain =
             Change::SetNodeState { node: self.parts.node, state: MembershipState::Draining };
@@ -35,11 +36,12 @@ impl Cluster {
         let marker = self.layout.links().join(LEAVING_MARKER);
         let removed = run_blocking(move || Ok(std::fs::remove_file(&marker)?)).await;
         if let Err(error) = removed {
-            tracing::warn!(target: "warning", "it was not noted that this node stays: {error:#}");
+            tracing::warn!(target: "warning",
+                "cannot save the cancellation of the request to leave: {error:#}");
             return;
         }
         self.leaving.store(false, Ordering::SeqCst);
-        tracing::info!(target: "operation", "this node stays in the cluster");
+        tracing::info!(target: "operation", "leave cancelled: this node remains in the cluster");
     }
 
     /// Resumes a leave that was requested before the last restart. This reads from disk.
@@ -62,19 +64,21 @@ impl Cluster {
         // The membership of a store without a leader is not authoritative, and the store may still
         // need this node's vote. The node therefore stays until the store has a leader.
         if view.stores.iter().any(|store| store.leaderless.voters.contains(&me)) {
-            tracing::info!(target: "operation", waits_for = "a store has no leader.", "this node leaves");
+            tracing::info!(target: "operation", waits_for = "a store has no leader.",
+                "this node is leaving the cluster");
             return;
         }
         match placement::can_leave(&view, me) {
             Ok(()) => {
                 let change = Change::RemoveNode { id: self.parts.node, force: false };
-                let actor = Actor::System("this node leaves".into());
+                let actor = Actor::System("node left the cluster".into());
                 if let Err(error) = self.parts.directory.change(actor, change).await {
                     tracing::warn!(target: "warning", %error, "this node cannot leave yet");
                 }
             }
             Err(waits_for) => {
-                tracing::info!(target: "operation", waits_for = waits_for.join(" "), "this node leaves");
+                tracing::info!(target: "operation", waits_for = waits_for.join(" "),
+                    "this node is leaving the cluster");
             }
         }
     }

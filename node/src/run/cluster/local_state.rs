@@ -30,7 +30,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             this.sync_ca()
         });
         if let Err(error) = synced.await {
-            tracing::error!(target: "error", "certificates between nodes: {error:#}");
+            tracing::error!(target: "error", "cannot update the cluster certificates: {error:#}");
         }
         cluster.sync_replicas().await;
         let rate = cluster.parts.directory.integer(key::CLUSTER_RESEED_RATE);
@@ -111,7 +111,8 @@ impl Cluster {
             match marked {
                 Ok(()) => drop(self.parts.stores.remove(id)),
                 Err(error) => {
-                    tracing::error!(target: "error", store = id.0, "a replica cannot begin anew: {error:#}");
+                    tracing::error!(target: "error", store = id.0,
+                        "cannot rebuild a replica: {error:#}");
                 }
             }
         }
@@ -120,7 +121,8 @@ impl Cluster {
     async fn open_replica(self: &Arc<Self>, info: &StoreInfo) {
         let error = match open_store(&self.node, &self.layout, info, &[]).await {
             Ok(store) => {
-                tracing::info!(target: "operation", store = info.id.0, "this node has a replica of the store now");
+                tracing::info!(target: "operation", store = info.id.0,
+                    "this node now has a replica of the store");
                 return self.parts.stores.add(store);
             }
             Err(error) => error,
@@ -140,7 +142,8 @@ impl Cluster {
             if let Err(error) =
                 replica_removal::finish_removal(&self.node, &self.layout, store).await
             {
-                tracing::error!(target: "error", store, "what is left of a replica cannot be removed: {error:#}");
+                tracing::error!(target: "error", store,
+                    "cannot delete the remaining files of a replica: {error:#}");
             }
         }
     }
@@ -168,10 +171,13 @@ impl Cluster {
         let folder = self.layout.orphaned_store(store.0);
         match preserve_orphaned_store(&self.node, &self.layout, store.0).await {
             Ok(()) => {
-                tracing::warn!(target: "warning", store = store.0, folder = %folder.display(), "the directory does not know this store: its files are kept there");
+                tracing::warn!(target: "warning", store = store.0, folder = %folder.display(),
+                    "the store is not in the configuration database: its files were moved aside");
             }
             Err(error) => {
-                tracing::error!(target: "error", store = store.0, "a store that the directory does not know cannot be set aside: {error:#}");
+                tracing::error!(target: "error", store = store.0,
+                    "cannot move aside a store that is not in the configuration database: \
+                     {error:#}");
             }
         }
     }
@@ -191,10 +197,12 @@ impl Cluster {
         }
         match replica_removal::remove_replica(&self.node, &self.layout, store.0).await {
             Ok(()) => {
-                tracing::info!(target: "operation", store = store.0, "this node has no replica of the store any more");
+                tracing::info!(target: "operation", store = store.0,
+                    "this node no longer has a replica of the store");
             }
             Err(error) => {
-                tracing::error!(target: "error", store = store.0, "a replica cannot be given up: {error:#}");
+                tracing::error!(target: "error", store = store.0,
+                    "cannot remove a replica: {error:#}");
             }
         }
     }

@@ -95,7 +95,7 @@ impl MoveRegistry for DirectoryMoveLedger {
         };
         Box::pin(async move {
             let change = Change::MoveState { id: id.0, state };
-            let marked = directory.change(Actor::System("move of a mailbox".into()), change).await;
+            let marked = directory.change(Actor::System("mailbox move".into()), change).await;
             match marked {
                 // An invalid state transition changes nothing, so the current state is returned.
                 Ok(())

@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const MOVE_RETRY_DELAY_MS: u64 = 60_000;
 
 fn actor() -> Actor {
-    Actor::System("removal of a user".into())
+    Actor::System("user deletion".into())
 }
 
 /// Runs until the future is dropped. Only the leader of the domain group performs transfers.
@@ -72,7 +72,8 @@ impl Cluster {
             return;
         }
         if !problem.is_empty() {
-            tracing::warn!(target: "warning", user = name, "the mailbox of a removed user is not handed over: {problem}");
+            tracing::warn!(target: "warning", user = name,
+                "cannot transfer the mailbox of a deleted user: {problem}");
         }
         let updated = MailboxTransfer { problem, ..transfer };
         // The precondition prevents recording the problem for an account that has been deleted.
@@ -80,7 +81,8 @@ impl Cluster {
             account.map(|account| Change::IfUnchanged { account: id, changed: account.changed });
         let change = Change::All(unchanged.into_iter().chain([updated.set(id)]).collect());
         if let Err(error) = self.parts.directory.change(actor(), change).await {
-            tracing::debug!(target: "debug", %error, "the problem of a removal is not kept");
+            tracing::debug!(target: "debug", %error,
+                "cannot record the error of a mailbox transfer");
         }
     }
 
@@ -94,7 +96,11 @@ impl Cluster {
         let directory = &self.parts.directory;
         let Some(home) = directory.account(transfer.to).and_then(|to| directory.store_of(to.id))
         else {
-            return Err("the user who was to get the mailbox is gone; remove this one again and name somebody else".into());
+            return Err(
+                "the user who was to receive the mailbox no longer exists; delete this user \
+                 again and choose another recipient"
+                    .into(),
+            );
         };
         if directory.store_of(account) != Some(home) {
             return self.move_to_target_store(account, transfer.to, home).await;
@@ -120,7 +126,7 @@ impl Cluster {
                 // transfer.
                 Ok(Response::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => return Ok(()),
                 Ok(Response::Refused(refusal)) => return Err(refusal.to_string()),
-                Ok(_) => return Err("the store gave a wrong answer".into()),
+                Ok(_) => return Err("unexpected response from the store".into()),
                 Err(error) => return Err(error.to_string()),
             }
         }
@@ -138,7 +144,7 @@ impl Cluster {
         let folders = match self.parts.stores.request(request).await {
             Ok(Response::ObjectFolders(folders)) => folders,
             Ok(other) => {
-                return Err(format!("the calendars of the heir cannot be read: {other:?}"));
+                return Err(format!("cannot read the calendars of the new owner: {other:?}"));
             }
             Err(error) => return Err(error.to_string()),
         };
@@ -182,7 +188,7 @@ impl Cluster {
         if let Some(MailboxMove { state: MoveState::Failed(why), changed, .. }) = last
             && now.0 < changed.0.saturating_add(MOVE_RETRY_DELAY_MS)
         {
-            return Err(format!("it does not come to the store of its new owner: {why}"));
+            return Err(format!("cannot move the mailbox to the store of its new owner: {why}"));
         }
         // If the account has been deleted in the meantime, there is nothing to move.
         let Some(queued) = self.queue_move_change(actor(), account, to) else { return Ok(()) };

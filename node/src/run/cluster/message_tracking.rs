@@ -183,7 +183,7 @@ pub(super) fn encode_response(value: &impl Serialize) -> Result<Bytes, String> {
 pub(in crate::run) fn open_tracking_log(folder: &std::path::Path) -> Option<MessageTracker> {
     MessageTracker::open(&folder.join("history"))
         .inspect_err(|error| {
-            tracing::warn!(target: "warning", error, "what becomes of messages is not noted");
+            tracing::warn!(target: "warning", error, "cannot record message tracking events");
         })
         .ok()
 }

@@ -31,10 +31,11 @@ impl Cluster {
                 self.plan_remove(*node, false, &mut plan).await?;
                 if self.is_reachable(*node) {
                     plan.refuses.push(format!(
-                        "node {node} answers: only a dead node is replaced; let a living one leave (`posthouse cluster leave` on it)"
+                        "node {node} is responding: only a failed node can be replaced; to \
+                         remove a running node, run `posthouse cluster leave` on it"
                     ));
                 }
-                plan.steps.push("an invite is made for the node that takes its place".into());
+                plan.steps.push("an invite code is created for the replacement node".into());
             }
             ClusterOrder::SetSite { node, site } => {
                 self.plan_site_change(*node, site, &mut plan)?
@@ -80,11 +81,12 @@ impl Cluster {
     ) -> Result<(), ClusterError> {
         let info = self.member(node)?;
         if site.trim().is_empty() {
-            plan.refuses.push("a site has a name".into());
+            plan.refuses.push("the site name must not be empty".into());
         }
-        plan.steps.push(format!("node {node} ({}) stands in site {site} from now on", info.host));
+        plan.steps.push(format!("node {node} ({}) is assigned to site {site}", info.host));
         plan.steps.push(
-            "replicas and votes move over the next minutes where that makes them better spread"
+            "replicas and voters are rebalanced over the next few minutes where that improves \
+             their distribution"
                 .into(),
         );
         Ok(())
@@ -98,10 +100,11 @@ impl Cluster {
     ) -> Result<(), ClusterError> {
         let info = self.store_info(store)?;
         if replicas < 1 || replicas > u32::from(StoreInfo::MAX_REPLICAS) {
-            plan.refuses.push(format!("a store has 1 to {} replicas", StoreInfo::MAX_REPLICAS));
+            plan.refuses
+                .push(format!("a store must have 1 to {} replicas", StoreInfo::MAX_REPLICAS));
         }
         plan.steps.push(format!(
-            "store {store} gets {replicas} replicas instead of {}, as far as there are nodes",
+            "store {store} gets {replicas} replicas instead of {}, if there are enough nodes",
             info.wanted
         ));
         Ok(())
@@ -117,10 +120,13 @@ impl Cluster {
         if !info.replicas.contains(&node) {
             plan.refuses.push(format!("node {node} has no replica of store {store}"));
         }
-        plan.steps.push(format!("node {node} leads store {store}; sessions go on"));
+        plan.steps.push(format!(
+            "node {node} becomes the leader of store {store}; sessions are not interrupted"
+        ));
         if info.home != node {
             plan.warnings.push(format!(
-                "the home of store {store} is node {}: leadership returns there when it is healthy",
+                "the home of store {store} is node {}: leadership returns to that node when it \
+                 is healthy",
                 info.home
             ));
         }
@@ -225,7 +231,8 @@ impl Cluster {
         }
         let status = self.cluster_status().await;
         let leader = status.stores.iter().find(|s| s.id == group.0).and_then(|s| s.leader);
-        let none = || ClusterError::Unavailable(format!("nobody leads store {} now", group.0));
+        let none =
+            || ClusterError::Unavailable(format!("store {} currently has no leader", group.0));
         let request = NodeRequest::Transfer { group, to: NodeId(node) };
         let response = self.send_request(leader.ok_or_else(none)?, &request).await;
         response.map(drop).map_err(|error| ClusterError::Unavailable(error.to_string()))
@@ -251,14 +258,14 @@ impl Cluster {
         let store = self.parts.stores.remove(group).ok_or_else(gone)?;
         if store.group().status().quorum {
             self.parts.stores.add(store);
-            return Err(format!("store {} has a majority: there is nothing to promote", group.0));
+            return Err(format!("store {} has quorum: no promotion is needed", group.0));
         }
         // The reconciliation with the directory reopens the store.
         drop(store);
         let forced = self.node.force_members(group).await.map_err(|error| error.to_string())?;
         Ok(format!(
-            "store {} goes on from entry {}; what was acknowledged behind it is missing, and of {} entries before it \
-             nobody knows whether a majority had them",
+            "store {} continues from entry {}; changes acknowledged after it are missing, and {} \
+             entries before it may not have been committed",
             group.0, forced.last_index, forced.uncertain
         ))
     }
@@ -286,13 +293,14 @@ impl Cluster {
         let from = self.parts.directory.store_of(id).ok_or_else(not_found)?;
         let to = self.store_info(store)?;
         if from == to.id {
-            plan.refuses.push(format!("the mailbox of {} is in store {store} already", user.name));
+            plan.refuses.push(format!("the mailbox of {} is already in store {store}", user.name));
         }
         if to.retired {
-            plan.refuses.push(format!("store {store} is being given up"));
+            plan.refuses.push(format!("store {store} is being decommissioned"));
         }
         plan.steps.push(format!(
-            "the mailbox of {} is copied from store {} to store {store} while it is used, and then switched within a second",
+            "the mailbox of {} is copied from store {} to store {store} while it remains in use, \
+             and is then switched over within a second",
             user.name, from.0
         ));
         Ok(())
@@ -307,14 +315,16 @@ impl Cluster {
             && directory.is_lost(wanted.to)
             && home.is_some_and(|home| home != wanted.from);
         if wanted.state.is_final() && !is_superseded {
-            plan.refuses.push("the move has ended already".into());
+            plan.refuses.push("the move has already ended".into());
         }
         plan.steps.push(match is_superseded {
             true => format!(
-                "what store {} still has of the mailbox from before the move is thrown away",
+                "the copy of the mailbox that store {} kept from before the move is discarded",
                 wanted.from.0
             ),
-            false => "what was copied is thrown away; the mailbox stays where it is".into(),
+            false => {
+                "the data copied so far is discarded; the mailbox stays in its current store".into()
+            }
         });
         Ok(())
     }
@@ -323,20 +333,22 @@ impl Cluster {
         let cas = self.cluster_cas();
         let cas = cas.map_err(|error| ClusterError::Unavailable(format!("{error:#}")))?;
         match (finish, cas.is_rotating()) {
-            (false, true) => plan.refuses.push("the authority is being replaced already".into()),
+            (false, true) => plan.refuses.push("a CA rotation is already in progress".into()),
             (false, false) => plan.steps.extend([
-                "a new authority is made; all nodes trust both".to_owned(),
-                "when all nodes trust it, each gets a certificate of the new one".to_owned(),
-                "when all have it, the old one is not trusted any more; that happens by itself"
+                "a new CA is created; all nodes trust both the old and the new CA".to_owned(),
+                "when all nodes trust the new CA, it issues a certificate to each node".to_owned(),
+                "when all nodes have a new certificate, trust in the old CA is removed \
+                 automatically"
                     .to_owned(),
             ]),
-            (true, false) => plan.refuses.push("the authority is not being replaced".into()),
+            (true, false) => plan.refuses.push("no CA rotation is in progress".into()),
             (true, true) => {
-                plan.steps.push("the old authority is not trusted any more".into());
+                plan.steps.push("the old CA is no longer trusted".into());
                 let late = self.nodes_awaiting_certificate(&cas);
                 for node in late {
                     plan.warnings.push(format!(
-                        "node {node} has no certificate of the new authority yet: it is shut out until `posthouse join --again CODE` is run on it"
+                        "node {node} has no certificate from the new CA yet: it cannot connect \
+                         until `posthouse join --again CODE` is run on it"
                     ));
                 }
             }
@@ -352,11 +364,10 @@ impl Cluster {
     ) -> Result<(), ClusterError> {
         let info = self.member(node)?;
         if node == self.parts.node {
-            plan.refuses
-                .push("a node does not remove itself: use `posthouse cluster leave`".into());
+            plan.refuses.push("a node cannot remove itself: use `posthouse cluster leave`".into());
         }
         plan.steps.push(format!(
-            "node {node} ({}) is refused by all others from now on, for good",
+            "node {node} ({}) is permanently rejected by all other nodes",
             info.host
         ));
         let (lost, steps) = self.effects_of_loss(node).await;
@@ -371,7 +382,7 @@ impl Cluster {
     async fn plan_leave(&self, plan: &mut ClusterPlan) -> Result<(), ClusterError> {
         self.plan_drain(self.parts.node, plan).await?;
         plan.steps.push(
-            "when nothing is left on it, this node is removed for good and stops serving".into(),
+            "when it has been drained, this node is permanently removed and stops serving".into(),
         );
         Ok(())
     }
@@ -381,18 +392,20 @@ impl Cluster {
         let others = self.parts.directory.nodes().into_iter();
         let others = others.filter(|n| n.id != node && n.state == MembershipState::Active).count();
         if others == 0 {
-            plan.refuses.push("there is no other node that could take what it has".into());
+            plan.refuses.push("no other node can take over its data".into());
         }
-        plan.steps.push(format!("node {node} ({}) gets nothing new", info.host));
+        plan.steps
+            .push(format!("node {node} ({}) receives no new replicas or mailboxes", info.host));
         for store in self.parts.directory.stores() {
             if store.replicas.contains(&node) {
                 plan.steps.push(format!(
-                    "the replica of store {} moves to another node, which gets a whole copy first",
+                    "the replica of store {} moves to another node, which first receives a full \
+                     copy",
                     store.id.0
                 ));
             }
             if store.home == node {
-                plan.steps.push(format!("store {} gets another home", store.id.0));
+                plan.steps.push(format!("store {} gets another home node", store.id.0));
             }
         }
         Ok(())
@@ -401,10 +414,11 @@ impl Cluster {
     fn plan_activation(&self, node: u64, plan: &mut ClusterPlan) -> Result<(), ClusterError> {
         let info = self.member(node)?;
         if info.state == MembershipState::Active {
-            plan.refuses.push(format!("node {node} is in use"));
+            plan.refuses.push(format!("node {node} is already active"));
         }
         plan.steps.push(format!(
-            "node {node} ({}) gets replicas again, and a store to lead when it has one whole",
+            "node {node} ({}) receives replicas again, and becomes the leader of a store once it \
+             has a complete replica",
             info.host
         ));
         Ok(())
@@ -420,7 +434,7 @@ impl Cluster {
         let found = view.stores.iter().find(|s| s.id == store);
         let found = found.ok_or_else(|| ClusterError::NotFound(format!("store {store}")))?;
         if found.quorum {
-            plan.refuses.push(format!("store {store} has a majority: there is nothing to promote"));
+            plan.refuses.push(format!("store {store} has quorum: no promotion is needed"));
         }
         if !self.store_info(store)?.replicas.contains(&node) {
             plan.refuses.push(format!("node {node} has no replica of store {store}"));
@@ -431,11 +445,12 @@ impl Cluster {
             ));
         }
         plan.steps.push(format!(
-            "node {node} becomes the only voter of store {store} and takes mail again"
+            "node {node} becomes the only voter of store {store} and accepts mail again"
         ));
         let state = GroupState::from_statuses(GroupId(store), &self.node_statuses().await);
         plan.warnings.push(format!(
-            "node {node} has what came and was changed {}: what a lost node had accepted later is missing",
+            "node {node} has the messages and changes {}: anything that a lost node accepted \
+             later is missing",
             describe_last_change(state.member(node))
         ));
         Ok(())
@@ -449,15 +464,17 @@ impl Cluster {
         objections.extend(super::archive::data_loss_warnings(&self.parts.directory, node));
         let mut steps = Vec::new();
         if view.domain.voters.contains(&NodeId(node)) {
-            steps.push("another node takes its vote on the directory".to_owned());
+            steps.push(
+                "another node replaces it as a voter for the configuration database".to_owned(),
+            );
         }
         for store in view.stores.iter().filter(|store| store.replicas.contains(&NodeId(node))) {
             let id = store.id.0;
             steps.push(format!(
-                "store {id} gets a replica on another node instead, if there is one"
+                "store {id} gets a replica on another node instead, if one is available"
             ));
             if store.home == NodeId(node) {
-                steps.push(format!("store {id} gets another home"));
+                steps.push(format!("store {id} gets another home node"));
             }
         }
         (objections, steps)

@@ -24,7 +24,9 @@ const RECOVERY_FILE: &str = "recovery.json";
 /// The interval between attempts at the next step.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The reason for refusing to force a new membership on the directory.
-const LEADER_ALIVE_MESSAGE: &str = "another node still hears a leader of the directory: mend the lines between this node and the others instead";
+const LEADER_ALIVE_MESSAGE: &str = "another node is still in contact with a leader of the \
+    configuration database: repair the network connections between this node and the others \
+    instead";
 
 /// An administrator's request to recover the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +61,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             Ok(()) => *cluster.recovery.lock() = RecoveryState::Idle,
             Err(waits) => {
                 if waits != before {
-                    tracing::info!(target: "operation", waits, "going on without lost nodes");
+                    tracing::info!(target: "operation", waits, "cluster recovery in progress");
                 }
                 *cluster.recovery.lock() = RecoveryState::InProgress(request, waits);
             }
@@ -100,7 +102,9 @@ impl Cluster {
         match read() {
             Ok(found) => *self.recovery.lock() = found,
             Err(error) => {
-                tracing::error!(target: "error", "the order to go on without lost nodes cannot be read: give it again ({error:#})");
+                tracing::error!(target: "error",
+                    "the cluster recovery request cannot be read: start the recovery again \
+                     ({error:#})");
             }
         }
     }
@@ -110,7 +114,9 @@ impl Cluster {
     pub(super) fn recovery_status(&self) -> String {
         match &*self.recovery.lock() {
             RecoveryState::Idle => String::new(),
-            RecoveryState::InProgress(_, waits) if waits.is_empty() => "it has begun".into(),
+            RecoveryState::InProgress(_, waits) if waits.is_empty() => {
+                "the recovery has started".into()
+            }
             RecoveryState::InProgress(_, waits) => waits.clone(),
         }
     }
@@ -125,7 +131,7 @@ impl Cluster {
         let (file, stored) = (self.recovery_file(), request.clone());
         let write = move || write_file(&file, &serde_json::to_vec(&stored)?, true);
         run_blocking(write).await.map_err(|error| {
-            ClusterError::Unavailable(format!("the order was not noted: {error:#}"))
+            ClusterError::Unavailable(format!("cannot save the recovery request: {error:#}"))
         })?;
         *self.recovery.lock() = RecoveryState::InProgress(request, String::new());
         Ok(())
@@ -134,11 +140,12 @@ impl Cluster {
     async fn finish_recovery(&self, request: &RecoveryRequest, text: String) -> Result<(), String> {
         let file = self.recovery_file();
         let removed = run_blocking(move || Ok(std::fs::remove_file(&file)?)).await;
-        removed.map_err(|error| format!("its end could not be noted: {error:#}"))?;
+        removed.map_err(|error| format!("cannot record the end of the recovery: {error:#}"))?;
         tracing::info!(target: "operation", "{text}");
         let audited = self.parts.directory.change(request.by.clone(), Change::Audit(text)).await;
         if let Err(error) = audited {
-            tracing::warn!(target: "warning", %error, "not in the audit log");
+            tracing::warn!(target: "warning", %error,
+                "cannot write the cluster recovery to the audit log");
         }
         Ok(())
     }
@@ -152,11 +159,14 @@ impl Cluster {
         if let Some(back) = lost.find(|node| self.is_alive(node.id, &statuses)) {
             // A node that was declared lost has returned with all its data, so the recovery ends
             // without discarding anything.
-            return Ok(format!("{} answers again and is not given up", describe_node(&back)));
+            return Ok(format!(
+                "{} is responding again and will not be removed",
+                describe_node(&back)
+            ));
         }
         if let Some(unresponsive) = self.unresponsive_members(&request.lost, &statuses).first() {
             return Err(format!(
-                "{} does not answer, and may have more",
+                "{} is not responding and may have newer data",
                 describe_node(unresponsive)
             ));
         }
@@ -172,7 +182,7 @@ impl Cluster {
             })?;
         }
         let mut waits = Ok(format!(
-            "everything that is left goes on without {}",
+            "the cluster has recovered and continues without {}",
             describe_nodes(&request.lost)
         ));
         for (store, state) in self.leaderless_stores(&statuses) {
@@ -185,7 +195,7 @@ impl Cluster {
                 && let Some(best) = state.best_replica(|node| missing_bodies(id, node, &statuses))
                 && let Err(error) = self.promote(GroupId(id), best.node.0).await
             {
-                waits = Err(format!("store {id} does not go on yet: {error}"));
+                waits = Err(format!("store {id} cannot be recovered yet: {error}"));
             }
         }
         waits
@@ -200,20 +210,20 @@ impl Cluster {
     ) -> String {
         let state = GroupState::from_statuses(GroupId::DOMAIN, statuses);
         if state.leader.is_some() || state.can_elect(gone) {
-            return "the directory has no leader yet".into();
+            return "the configuration database has no leader yet".into();
         }
         if directory_has_quorum_anywhere(statuses) {
             return LEADER_ALIVE_MESSAGE.into();
         }
         if let Some(better) = self.more_up_to_date_node(&state) {
-            return format!("{better} has changes of the directory that this node has not");
+            return format!("{better} has configuration changes that this node lacks");
         }
         match self.node.force_members(GroupId::DOMAIN).await {
             Ok(_) => {
                 self.restart.cancel();
-                "this node starts anew".into()
+                "this node is restarting".into()
             }
-            Err(error) => format!("the directory does not go on: {error}"),
+            Err(error) => format!("cannot recover the configuration database: {error}"),
         }
     }
 
@@ -274,18 +284,21 @@ impl Cluster {
             let known = self.parts.directory.nodes().into_iter().find(|known| known.id == *node);
             let known = known.ok_or_else(|| ClusterError::NotFound(format!("node {node}")))?;
             if *node == self.parts.node {
-                plan.refuses
-                    .push("this node is not lost: name those that will not come back".into());
+                plan.refuses.push(
+                    "this node is not lost: specify only the nodes that will not come back".into(),
+                );
             } else if known.is_member() && self.is_alive(*node, &statuses) {
                 plan.refuses.push(format!(
-                    "{} answers: turn it off first if it is to be given up, or let it leave (`posthouse cluster leave` on it)",
+                    "{} is responding: shut it down first to declare it lost, or run `posthouse \
+                     cluster leave` on it",
                     describe_node(&known)
                 ));
             }
         }
         for unresponsive in self.unresponsive_members(lost, &statuses) {
             plan.refuses.push(format!(
-                "{} does not answer and may have more than this node: start it, or name it as lost, too",
+                "{} is not responding and may have newer data than this node: start it, or \
+                 declare it lost as well",
                 describe_node(&unresponsive)
             ));
         }
@@ -293,13 +306,16 @@ impl Cluster {
         self.plan_directory(&gone, &statuses, plan);
         for node in self.lost_members(lost) {
             plan.steps.push(format!(
-                "{} is removed for good: its old copies can never come back",
+                "{} is permanently removed: its old replicas can never be used again",
                 describe_node(&node)
             ));
         }
         self.plan_stores(&gone, &statuses, plan);
         if plan.steps.is_empty() && plan.refuses.is_empty() {
-            plan.refuses.push("nothing stands still, and no lost node is named".into());
+            plan.refuses.push(
+                "there is nothing to recover: no quorum is lost, and no lost node was specified"
+                    .into(),
+            );
         }
         Ok(())
     }
@@ -320,16 +336,21 @@ impl Cluster {
         }
         if let Some(better) = self.more_up_to_date_node(&state) {
             plan.refuses.push(format!(
-                "{better} has changes of the directory that this node has not: give the order there"
+                "{better} has configuration changes that this node lacks: start the recovery on \
+                 that node"
             ));
         }
         plan.steps.push(
-            "this node goes on alone with the directory, and starts anew for that: it serves again within seconds".into(),
+            "this node becomes the only voter for the configuration database and restarts: \
+             service resumes within seconds"
+                .into(),
         );
         let here = state.member(self.parts.node);
         plan.warnings.push(format!(
-            "users, groups, passwords and settings: this node has what was changed {}. Later changes are missing if {} had accepted any",
-            describe_last_change(here), describe_nodes(&state.lost_voters(gone))
+            "users, groups, passwords and settings: this node has the changes {}. Later changes \
+             are missing if {} had accepted any",
+            describe_last_change(here),
+            describe_nodes(&state.lost_voters(gone))
         ));
     }
 
@@ -338,8 +359,9 @@ impl Cluster {
             let (id, mailboxes) = (store.id.0, self.parts.directory.mailbox_count(store.id));
             if !store.replicas.is_empty() && store.replicas.iter().all(|node| gone.contains(node)) {
                 plan.warnings.push(format!(
-                    "store {id} with {mailboxes} mailboxes is LOST: no other node has a copy. Its users get new, empty mailboxes, or what \
-                     a move has left elsewhere"
+                    "store {id} with {mailboxes} mailboxes is LOST: no other node has a replica. \
+                     Its users get new, empty mailboxes, or any copy that a mailbox move left in \
+                     another store"
                 ));
             }
         }
@@ -347,9 +369,10 @@ impl Cluster {
             let (id, mailboxes) = (store.id.0, self.parts.directory.mailbox_count(store.id));
             let best = state.best_replica(|node| missing_bodies(id, node, statuses));
             let Some(best) = best.filter(|_| !state.can_elect(gone)) else { continue };
-            plan.steps.push(format!("store {id} goes on with the copy on {}", best.node));
+            plan.steps.push(format!("store {id} continues with the replica on {}", best.node));
             plan.warnings.push(format!(
-                "store {id} with {mailboxes} mailboxes: {} has what came and was changed {}. Later mail is missing if {} had accepted any",
+                "store {id} with {mailboxes} mailboxes: {} has the messages and changes {}. \
+                 Later mail is missing if {} had accepted any",
                 best.node,
                 describe_last_change(Some(best)),
                 describe_nodes(&state.lost_voters(gone))
@@ -425,7 +448,7 @@ fn describe_nodes(nodes: &BTreeSet<u64>) -> String {
 pub(super) fn describe_last_change(member: Option<&MemberState>) -> String {
     match member.and_then(|member| member.last_change) {
         Some(at) => format!("until {}", format_utc(at.0)),
-        None => "until a time that is not known any more".into(),
+        None => "until an unknown time".into(),
     }
 }
 

@@ -19,7 +19,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut job = Job::every(CHECK_INTERVAL, &cluster.parts.env).start_immediately();
     while job.next_run().await {
         if let Err(error) = cluster.register().await {
-            tracing::debug!(target: "debug", %error, "this node cannot tell the directory about itself yet");
+            tracing::debug!(target: "debug", %error,
+                "cannot register this node in the configuration database yet");
             job.back_off(BACKOFF);
         }
     }
@@ -39,7 +40,7 @@ impl Cluster {
             version: super::super::VERSION.to_owned(),
             level: self.config.level(),
         };
-        self.parts.directory.change(Actor::System("start of the node".into()), change).await
+        self.parts.directory.change(Actor::System("node startup".into()), change).await
     }
 }
 

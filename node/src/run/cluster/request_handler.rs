@@ -16,14 +16,16 @@ impl RequestHandler for NodeRequestHandler {
         Box::pin(async move {
             let cluster = cluster.ok_or("the node is stopping")?;
             let request = serde_json::from_slice(&request)
-                .map_err(|_| "this program does not know the question".to_owned())?;
+                .map_err(|_| "this version of Posthouse does not support the request".to_owned())?;
             match request {
                 NodeRequest::Status => serde_json::to_vec(&cluster.local_status().await)
                     .map(Bytes::from)
                     .map_err(|error| error.to_string()),
                 NodeRequest::Transfer { group, to } => {
-                    let found = cluster.node.group(group).ok_or("no such group here")?;
-                    tracing::info!(target: "operation", %from, group = group.0, %to, "leadership is handed over");
+                    let found =
+                        cluster.node.group(group).ok_or("the group is not running on this node")?;
+                    tracing::info!(target: "operation", %from, group = group.0, %to,
+                        "transferring leadership");
                     found
                         .transfer_leadership(to)
                         .await

@@ -48,7 +48,8 @@ impl Cluster {
             let others = corruption::other_replicas(&info, self.parts.node);
             match open_store(&self.node, &self.layout, &info, &others).await {
                 Ok(opened) => {
-                    tracing::info!(target: "operation", store = store.0, "the replica has its database again");
+                    tracing::info!(target: "operation", store = store.0,
+                        "the database of the replica was restored");
                     return self.parts.stores.add(opened);
                 }
                 Err(error) => {
@@ -83,7 +84,7 @@ impl Cluster {
     pub(super) fn database_problems(&self) -> Vec<String> {
         let filling = self.reseeding.0.lock().clone().into_iter().map(|(store, why)| {
             format!(
-                "the database of store {} was lost ({why}) and is filled anew from other nodes",
+                "the database of store {} was lost ({why}) and is being restored from other nodes",
                 store.0
             )
         });

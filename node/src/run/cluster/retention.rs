@@ -60,7 +60,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             next_scan = clock.monotonic()
                 + if found.is_ok() { ORPHAN_SCAN_DELAYS.0 } else { ORPHAN_SCAN_DELAYS.1 };
             if let Err(error) = found {
-                tracing::debug!(target: "debug", %error, "not all stores have told their mailboxes");
+                tracing::debug!(target: "debug", %error,
+                    "not all stores have reported their mailboxes");
             }
         }
         let cleaner = ExpiryRunner { directory, stores, now: cluster.median_time() };
@@ -71,7 +72,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         if (cleaner.last_run().asked || (check_due && cleaner.is_due()))
             && let Err(error) = cleaner.run(&|| cluster.is_controller()).await
         {
-            tracing::warn!(target: "warning", %error, "a clean-out by age is not noted; it is made again");
+            tracing::warn!(target: "warning", %error,
+                "cannot record a retention run; it will be repeated");
         }
     }
 }

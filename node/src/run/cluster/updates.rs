@@ -97,7 +97,7 @@ impl UpdateManager {
             let next =
                 self.decide_next_action(&round, node, now.1.saturating_sub(step_start.1)).await;
             if let Err(error) = self.apply_action(&round, node, next).await {
-                tracing::warn!(target: "warning", "the update of node {node}: {error:#}");
+                tracing::warn!(target: "warning", "cannot update node {node}: {error:#}");
             }
         }
     }
@@ -138,7 +138,9 @@ impl UpdateManager {
             current.apply(&next).then(|| current.clone())
         };
         if let Some(round) = changed {
-            tracing::info!(target: "operation", node, next = ?next, version = round.shown.version, "update of the nodes");
+            tracing::info!(target: "operation", node, next = next.name(),
+                note = round.shown.note, version = round.shown.version,
+                "rolling update progress");
             self.save_rollout(round).await?;
         }
         let request = match next {
@@ -172,13 +174,13 @@ impl UpdateManager {
             return Err(format!("node {}: {}", node.id, node.problem));
         }
         if !view.domain_group.quorum {
-            return Err("the directory has no majority".to_owned());
+            return Err("the configuration database has no quorum".to_owned());
         }
         for store in &view.stores {
             let mut others = store.replicas.iter().filter(|replica| replica.node != updating_node);
             let is_complete = others.all(|replica| replica.complete);
             if !store.quorum || !is_complete {
-                return Err(format!("store {} is not whole", store.id));
+                return Err(format!("store {} is degraded", store.id));
             }
         }
         Ok(())
@@ -193,7 +195,7 @@ impl UpdateManager {
         };
         let releases = match self.host.is_appliance() {
             true => self.host.releases().await,
-            false => Err(anyhow::anyhow!("no appliance")),
+            false => Err(anyhow::anyhow!("this node is not an appliance")),
         };
         let program = super::super::VERSION.to_owned();
         NodeUpdateState { releases: releases.ok(), program, work, round }
@@ -204,15 +206,15 @@ impl UpdateManager {
         let weak_self = self.weak_self.upgrade().ok_or("the node is stopping")?;
         let mut state = self.state.lock();
         if state.install.as_ref().is_some_and(|work| !work.failed) {
-            return Err("an update is being written already".to_owned());
+            return Err("an update is already being installed".to_owned());
         }
         state.install =
-            Some(InstallProgress { text: "the update is being fetched".to_owned(), failed: false });
+            Some(InstallProgress { text: "downloading the update".to_owned(), failed: false });
         drop(state);
         tokio::spawn(async move {
             let done = weak_self.install_from(from, size).await;
             if let Err(error) = &done {
-                tracing::warn!(target: "warning", "the update was not written: {error:#}");
+                tracing::warn!(target: "warning", "cannot install the update: {error:#}");
             }
             let failed = |error| InstallProgress { text: format!("{error:#}"), failed: true };
             weak_self.state.lock().install = done.err().map(failed);
@@ -254,7 +256,7 @@ impl UpdateManager {
                 false => self.fetch_chunk(from, offset).await?,
             };
             if chunk.is_empty() {
-                return Err("the update is shorter than it should be".to_owned());
+                return Err("the update is truncated".to_owned());
             }
             offset += chunk.len() as u64;
             // The host has stopped reading and reports the reason itself.

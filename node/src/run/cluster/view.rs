@@ -95,7 +95,7 @@ impl Cluster {
         };
         let failed = status.into_iter().flat_map(|status| &status.groups);
         let failed = failed.filter_map(|group| {
-            Some(format!("{} acknowledges nothing: {}", group.name, group.failed.as_ref()?))
+            Some(format!("{} cannot accept writes: {}", group.name, group.failed.as_ref()?))
         });
         let mut problems: Vec<String> = failed.collect();
         problems.extend(status.into_iter().flat_map(|status| status.database_problems.clone()));
@@ -104,7 +104,7 @@ impl Cluster {
         }
         if !reachable && node.is_member() {
             let reason = peer.as_ref().and_then(|peer| peer.problem.clone());
-            problems.push(reason.unwrap_or_else(|| "it does not answer".into()));
+            problems.push(reason.unwrap_or_else(|| "it is not responding".into()));
         }
         ClusterNode {
             id: node.id,
@@ -241,14 +241,17 @@ fn replica_view(
 fn warnings(status: &ClusterStatus) -> Vec<String> {
     let mut all = Vec::new();
     if !status.recovery.is_empty() {
-        all.push(format!("this node is going on without lost nodes: {}", status.recovery));
+        all.push(format!(
+            "this node is recovering the cluster from lost nodes: {}",
+            status.recovery
+        ));
     }
     if !status.settings_writable {
         all.push(status.read_only_reason.clone());
     }
     for store in status.stores.iter().filter(|store| !store.quorum) {
         all.push(format!(
-            "store {} has no majority: its mailboxes cannot be used; mail for them waits",
+            "store {} has no quorum: its mailboxes are unavailable, and mail for them is deferred",
             store.id
         ));
     }
@@ -263,7 +266,7 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
         }
         if node.certificate_days.is_some_and(|days| days <= CERTIFICATE_WARNING_DAYS) {
             let days = node.certificate_days.unwrap_or(0);
-            all.push(format!("{name}: its certificate for other nodes ends in {days} days"));
+            all.push(format!("{name}: its cluster certificate expires in {days} days"));
         }
         if let (Some(free), Some(total)) = (node.disk_free, node.disk_total)
             && nearly_full(free, total)
@@ -273,7 +276,7 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
         }
     }
     if let Some(change) = &status.domain_group.membership_change {
-        all.push(unfinished_change_warning("the directory", change));
+        all.push(unfinished_change_warning("the configuration database", change));
     }
     for store in &status.stores {
         if let Some(change) = &store.membership_change {
@@ -310,9 +313,11 @@ fn remote_quorum_warning(status: &ClusterStatus, store: &ClusterStore) -> Option
     stops.then(|| {
         let id = store.id;
         format!(
-            "store {id} is at home in {home}, and most of its votes are in other sites: when the line there is cut, its mailboxes \
-             can neither be read nor get mail. A second and third node in {home} prevent that, or `posthouse store set-replicas {id} 2`: \
-             then it goes on in {home} alone, and has one copy elsewhere that you promote if node {} is lost",
+            "the home of store {id} is in site {home}, but most of its voters are in other \
+             sites: if the link to them fails, its mailboxes can neither be read nor receive \
+             mail. To prevent this, add a second and a third node in {home}, or run `posthouse \
+             store set-replicas {id} 2`: the store then keeps running in {home} alone, with one \
+             replica in another site that you can promote if node {} is lost",
             store.home
         )
     })
@@ -333,7 +338,7 @@ mod tests {
         status.stores[0].membership_change = Some(change);
         let warnings = warnings(&status);
         assert_eq!(warnings.len(), 2);
-        for (warning, group) in warnings.iter().zip(["the directory", "store 7"]) {
+        for (warning, group) in warnings.iter().zip(["the configuration database", "store 7"]) {
             assert!(
                 warning.starts_with(group) && warning.contains("[1] to [1, 2, 3]"),
                 "{warning}"

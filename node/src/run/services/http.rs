@@ -66,7 +66,7 @@ fn api_context(node: &NodeResources<'_>, components: &ServiceComponents) -> Resu
     let parts = &node.open.parts;
     let NodeState { directory, auth, stores, env, .. } = parts.clone();
     let token =
-        LocalToken::create(&node.layout.data).context("the data folder cannot be written")?;
+        LocalToken::create(&node.layout.data).context("the data directory is not writable")?;
     let (metrics, tls, groups) = (node.metrics.clone(), node.tls.clone(), groups(parts));
     let unbound = node.open.unbound.clone();
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);

@@ -14,7 +14,7 @@ use super::{NodeResources, components::ServiceComponents, http};
 use crate::run::tasks::ServiceTasks;
 
 /// Where users can obtain the source code (AGPL-3.0 §13). The web UI links to it.
-const SOURCE_CODE_NOTICE: &str = "see the Source link of the web pages";
+const SOURCE_CODE_NOTICE: &str = "see the Source link in the admin console or webmail";
 
 /// The contexts of all protocol servers.
 pub(super) struct ProtocolServers {

@@ -31,7 +31,7 @@ pub(super) fn ready(groups: GroupStatusFn) -> Arc<dyn Fn() -> Result<(), String>
     Arc::new(move || {
         for group in groups() {
             if let Some(reason) = group.failed {
-                return Err(format!("{} acknowledges nothing: {reason}", group.name));
+                return Err(format!("{} cannot accept writes: {reason}", group.name));
             }
             if group.leader.is_none() {
                 return Err(format!("{} has no leader", group.name));

@@ -94,7 +94,7 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
             (last_modified, last_reload) = (now, parts.env.clock.monotonic());
             let names = certificate.names();
             match certificates::reload(&folder, &node.config.host, &names, &node.tls) {
-                Ok(()) => tracing::info!(target: "config", "certificate loaded again"),
+                Ok(()) => tracing::info!(target: "config", "certificate reloaded"),
                 Err(error) => tracing::error!(target: "error", "{error:#}"),
             }
         }
@@ -118,12 +118,14 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
             match replica_removal::mark_for_reset(&node.open.node, node.layout.domain()).await {
                 Ok(()) => return,
                 Err(error) => {
-                    tracing::error!(target: "error", "the directory cannot begin anew: {error:#}");
+                    tracing::error!(target: "error",
+                        "cannot rebuild the configuration database: {error:#}");
                 }
             }
         }
         if !healthy && has_disk_space_again(node, parts) {
-            tracing::warn!(target: "warning", "the disk was full and has room again: starting anew");
+            tracing::warn!(target: "warning",
+                "the disk was full and has free space again: restarting");
             return;
         }
     }

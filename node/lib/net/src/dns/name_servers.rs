@@ -128,7 +128,7 @@ impl NameServers {
         let problem = |server: &NameServer, text: &str| format!("{}: {text}", server.ip);
         let mut problems: Vec<Option<String>> = servers
             .iter()
-            .map(|server| unresponsive(server).then(|| problem(server, "it does not answer")))
+            .map(|server| unresponsive(server).then(|| problem(server, "no response")))
             .collect();
         let mut order: Vec<(usize, &NameServer)> = servers.iter().enumerate().collect();
         order.sort_by_key(|(_, server)| unresponsive(server));
@@ -161,7 +161,7 @@ impl NameServers {
         }
         let problem = problems.into_iter().flatten().next();
         DnsAnswer::Unavailable(
-            problem.unwrap_or_else(|| "no server answers questions of this host".into()),
+            problem.unwrap_or_else(|| "no DNS server accepts queries from this host".into()),
         )
     }
 }

@@ -39,7 +39,7 @@ impl XmlError {
     /// Returns a description that contains nothing from the document.
     pub fn reason(&self) -> &'static str {
         match self {
-            Self::Syntax(_) => "This is not XML.",
+            Self::Syntax(_) => "The document is not well-formed XML.",
             Self::Malformed(reason) | Self::TooLarge(reason) => reason,
         }
     }
@@ -94,13 +94,15 @@ impl TreeBuilder {
                 Event::Text(text) => self.add_text(&text.xml10_content())?,
                 Event::CData(text) => self.add_text(&text.xml10_content())?,
                 Event::GeneralRef(reference) => self.add_reference(&reference)?,
-                Event::DocType(_) => self.reject_if_strict("Document types are not accepted.")?,
+                Event::DocType(_) => {
+                    self.reject_if_strict("Document type declarations are not accepted.")?
+                }
                 Event::Decl(_) | Event::PI(_) | Event::Comment(_) => {}
                 Event::Eof => break,
             }
         }
         let root = self.root.filter(|_| self.open.is_empty());
-        root.ok_or(XmlError::Malformed("The document ends too early."))
+        root.ok_or(XmlError::Malformed("The document is truncated."))
     }
 
     fn reject_if_strict(&self, reason: &'static str) -> Result<(), XmlError> {
@@ -125,14 +127,14 @@ impl TreeBuilder {
     fn end_element(&mut self) -> Result<(), XmlError> {
         self.namespaces.pop();
         let mut closed =
-            self.open.pop().ok_or(XmlError::Malformed("An element ends that never began."))?;
+            self.open.pop().ok_or(XmlError::Malformed("An end tag has no matching start tag."))?;
         // Shrinking saves memory, because most elements have one child node but a vector reserves
         // space for four.
         closed.nodes.shrink_to_fit();
         if let Some(parent) = self.open.last_mut() {
             parent.nodes.push(Node::Element(closed));
         } else if self.root.replace(closed).is_some() {
-            self.reject_if_strict("There is more than one root.")?;
+            self.reject_if_strict("The document has more than one root element.")?;
         }
         Ok(())
     }
@@ -143,7 +145,7 @@ impl TreeBuilder {
         }
         match resolve_predefined_entity(reference) {
             Some(text) => self.add_text(text),
-            None => self.reject_if_strict("Only the entities of XML itself are known."),
+            None => self.reject_if_strict("Only the predefined XML entities are supported."),
         }
     }
 
@@ -157,7 +159,7 @@ impl TreeBuilder {
                 _ => element.nodes.push(Node::Text(kept)),
             },
             None if text.trim().is_empty() => {}
-            None => self.reject_if_strict("There is text outside of the root.")?,
+            None => self.reject_if_strict("There is text outside the root element.")?,
         }
         Ok(())
     }
@@ -172,7 +174,7 @@ fn decode(body: &[u8]) -> Result<Cow<'_, str>, XmlError> {
         let (pairs, odd) = rest.as_chunks();
         let units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
         let text = String::from_utf16(&units).ok().filter(|_| odd.is_empty());
-        text.map(Cow::Owned).ok_or(XmlError::Malformed("This is not UTF-16."))
+        text.map(Cow::Owned).ok_or(XmlError::Malformed("The document is not valid UTF-16."))
     };
     let text = match body {
         [0xfe, 0xff, rest @ ..] => return units(rest, u16::from_be_bytes),
@@ -203,7 +205,7 @@ fn strict_element(
     let (namespace, local) = namespaces.resolve_element(start.name());
     let name = name(&namespace, local.as_ref())?;
     if RESERVED_NAMESPACES.contains(&name.parts().0) {
-        return Err(XmlError::Malformed("An element has a namespace of XML itself."));
+        return Err(XmlError::Malformed("An element uses a reserved XML namespace."));
     }
     let mut attributes = Vec::new();
     for (number, attribute) in start.attributes().enumerate() {
@@ -212,7 +214,7 @@ fn strict_element(
         if number >= MAX_ATTRIBUTES {
             return Err(XmlError::TooLarge("An element has too many attributes."));
         }
-        let bad = |_| XmlError::Malformed("An attribute is not right.");
+        let bad = |_| XmlError::Malformed("An attribute is malformed.");
         let attribute = attribute.map_err(|_| bad(()))?;
         if matches!(
             attribute.key.as_namespace_binding(),
@@ -232,20 +234,20 @@ fn name(namespace: &ResolveResult<'_>, local: &str) -> Result<XmlName, XmlError>
     let namespace = match namespace {
         ResolveResult::Unbound => Cow::Borrowed(""),
         ResolveResult::Bound(namespace) => unescape(namespace.as_ref())
-            .map_err(|_| XmlError::Malformed("A namespace is not right."))?,
+            .map_err(|_| XmlError::Malformed("A namespace is invalid."))?,
         ResolveResult::Unknown(_) => {
-            return Err(XmlError::Malformed("A prefix is not declared."));
+            return Err(XmlError::Malformed("A namespace prefix is not declared."));
         }
     };
     if namespace.contains(is_illegal_char) {
-        return Err(XmlError::Malformed("A namespace is not right."));
+        return Err(XmlError::Malformed("A namespace is invalid."));
     }
     if namespace.len() > MAX_NAME_LEN || local.len() > MAX_NAME_LEN {
         return Err(XmlError::TooLarge("A name is too long."));
     }
     match is_valid_name(local) {
         true => Ok(XmlName::new(&namespace, local)),
-        false => Err(XmlError::Malformed("A name has letters that names cannot have.")),
+        false => Err(XmlError::Malformed("A name contains invalid characters.")),
     }
 }
 
@@ -279,26 +281,29 @@ mod tests {
             wide.extend(plain.encode_utf16().flat_map(unit));
             assert_eq!(Element::parse(&wide), Ok(expected.clone()));
             wide.push(0);
-            assert_eq!(reason(&wide), "This is not UTF-16.");
+            assert_eq!(reason(&wide), "The document is not valid UTF-16.");
         }
     }
 
     #[test]
     fn malformed_xml_reports_the_reason() {
         for (body, expected) in [
-            ("<!DOCTYPE a [<!ENTITY b \"c\">]><a>&b;</a>", "Document types are not accepted."),
-            ("<a>&b;</a>", "Only the entities of XML itself are known."),
-            ("<a>&#0;</a>", "Only the entities of XML itself are known."),
-            ("<a><b></b>", "The document ends too early."),
-            ("<a><b></a>", "This is not XML."),
-            ("", "The document ends too early."),
-            ("<a/><b/>", "There is more than one root."),
-            ("<a/>x", "There is text outside of the root."),
-            ("<x:a/>", "A prefix is not declared."),
-            ("<a x:b=''/>", "A prefix is not declared."),
-            ("<a b='1' b='2'/>", "An attribute is not right."),
-            ("<a b='<&x;'/>", "An attribute is not right."),
-            ("<a(b/>", "A name has letters that names cannot have."),
+            (
+                "<!DOCTYPE a [<!ENTITY b \"c\">]><a>&b;</a>",
+                "Document type declarations are not accepted.",
+            ),
+            ("<a>&b;</a>", "Only the predefined XML entities are supported."),
+            ("<a>&#0;</a>", "Only the predefined XML entities are supported."),
+            ("<a><b></b>", "The document is truncated."),
+            ("<a><b></a>", "The document is not well-formed XML."),
+            ("", "The document is truncated."),
+            ("<a/><b/>", "The document has more than one root element."),
+            ("<a/>x", "There is text outside the root element."),
+            ("<x:a/>", "A namespace prefix is not declared."),
+            ("<a x:b=''/>", "A namespace prefix is not declared."),
+            ("<a b='1' b='2'/>", "An attribute is malformed."),
+            ("<a b='<&x;'/>", "An attribute is malformed."),
+            ("<a(b/>", "A name contains invalid characters."),
         ] {
             assert_eq!(reason(body.as_bytes()), expected, "{body}");
         }

@@ -84,10 +84,10 @@ impl UpdateManager {
     fn begin_receiving(&self) -> Result<(), ClusterError> {
         let mut state = self.state.lock();
         if state.receiving {
-            return Err(ClusterError::Refused("another update is being received".to_owned()));
+            return Err(ClusterError::Refused("another update is being uploaded".to_owned()));
         }
         if state.rollout.as_ref().is_some_and(|round| round.current_node().is_some()) {
-            let text = "the nodes are being updated with the one that is here: stop that first";
+            let text = "a rolling update is using the current update file: stop it first";
             return Err(ClusterError::Refused(text.to_owned()));
         }
         state.receiving = true;
@@ -105,7 +105,10 @@ impl UpdateManager {
         }
         let current = self.state.lock().staged.status.clone().unwrap_or_default();
         if current.received != offset || current.size != Some(size) || !current.version.is_empty() {
-            let text = format!("{} bytes are here: go on there, or begin anew", current.received);
+            let text = format!(
+                "{} bytes have been received: resume at that offset, or restart the upload",
+                current.received
+            );
             return Err(ClusterError::Refused(text));
         }
         self.modify_staged(move |staged, free| staged.append(&part, free)).await?;
@@ -213,7 +216,7 @@ impl UpdateManager {
             states.round.as_ref().is_some_and(|round| round.state == RoundState::Running)
         };
         if states.iter().any(|(_, states)| states.as_ref().is_ok_and(is_running)) {
-            return refuse("nodes are being updated already");
+            return refuse("a rolling update is already in progress");
         }
         let own = self.cluster.parts.node;
         let mut waiting = Vec::new();
@@ -221,7 +224,7 @@ impl UpdateManager {
             let wanted = nodes.is_empty() || nodes.contains(&node.id);
             match states {
                 _ if !wanted => {}
-                Err(why) => return refuse(&format!("node {} does not answer: {why}", node.id)),
+                Err(why) => return refuse(&format!("node {} is not responding: {why}", node.id)),
                 Ok(states) if states.releases.is_some() => waiting.push(node.id),
                 Ok(_) if nodes.is_empty() => {}
                 Ok(_) => {
@@ -256,13 +259,15 @@ impl UpdateManager {
 
     async fn stop_rollout(&self) -> Result<(), ClusterError> {
         let Some(current) = self.running_rollout() else {
-            return Err(ClusterError::Refused("this node leads no update of the nodes".to_owned()));
+            return Err(ClusterError::Refused(
+                "this node is not coordinating a rolling update".to_owned(),
+            ));
         };
         let stopped = {
             let mut state = self.state.lock();
             let round = state.rollout.as_mut().ok_or_else(stopping)?;
             round.shown.state = RoundState::Stopped;
-            round.shown.note = format!("an administrator stopped it. {}", current.note);
+            round.shown.note = format!("stopped by an administrator. {}", current.note);
             round.clone()
         };
         self.save_rollout(stopped)
@@ -279,7 +284,7 @@ fn node_view(node: &NodeInfo, said: Result<NodeUpdateState, String>) -> NodeUpda
     let view = NodeUpdate { node: node.id, host: node.host.clone(), ..NodeUpdate::default() };
     let said = match said {
         Ok(said) => said,
-        Err(why) => return NodeUpdate { note: format!("it does not answer: {why}"), ..view },
+        Err(why) => return NodeUpdate { note: format!("not responding: {why}"), ..view },
     };
     let work = said.work.map(|work| work.text).unwrap_or_default();
     let Some(releases) = said.releases else {
@@ -310,7 +315,9 @@ impl UpdateControl for UpdateApi {
         Box::pin(async move {
             updates.require_appliance()?;
             if size > MAX_UPDATE_BYTES {
-                return Err(ClusterError::Refused("this is too large to be an update".to_owned()));
+                return Err(ClusterError::Refused(
+                    "the file is too large to be an update".to_owned(),
+                ));
             }
             updates.receive(offset, size, part).await
         })

@@ -36,7 +36,7 @@ impl ApplianceHost {
     pub(super) async fn releases(&self) -> Result<ReleaseStatus> {
         match self.send_request(UpdateRequest::Releases, None, |_| {}).await? {
             UpdateResponse::Releases(releases) => Ok(releases),
-            other => bail!("a strange answer: {other:?}"),
+            _ => bail!("unexpected response from the appliance's update service"),
         }
     }
 
@@ -50,7 +50,7 @@ impl ApplianceHost {
     ) -> Result<String> {
         match self.send_request(request, content, on_progress).await? {
             UpdateResponse::Version(version) => Ok(version),
-            other => bail!("a strange answer: {other:?}"),
+            _ => bail!("unexpected response from the appliance's update service"),
         }
     }
 
@@ -62,7 +62,7 @@ impl ApplianceHost {
     ) -> Result<UpdateResponse> {
         let stream = UnixStream::connect(&self.0).await;
         let (input, mut output) =
-            stream.context("the machine does not answer the node")?.into_split();
+            stream.context("the appliance's update service is not responding")?.into_split();
         let mut line = serde_json::to_vec(&request)?;
         line.push(b'\n');
         output.write_all(&line).await?;
@@ -82,7 +82,7 @@ impl ApplianceHost {
                 let mut line = Vec::new();
                 (&mut input).take(MAX_RESPONSE_BYTES).read_until(b'\n', &mut line).await?;
                 if line.is_empty() {
-                    bail!("the machine broke off");
+                    bail!("the appliance's update service closed the connection");
                 }
                 match serde_json::from_slice(&line)? {
                     UpdateResponse::Progress(text) => on_progress(text),

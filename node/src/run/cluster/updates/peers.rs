@@ -129,9 +129,10 @@ impl UpdateManager {
             UpdateRequest::Start { version } => {
                 let releases = self.host.releases().await.map_err(|error| format!("{error:#}"))?;
                 if releases.written != version {
-                    return Err(format!("{version} is not written here"));
+                    return Err(format!("{version} is not installed on this node"));
                 }
-                tracing::info!(target: "operation", %from, version, "this machine starts again to try an update");
+                tracing::info!(target: "operation", %from, version,
+                    "restarting this machine to boot an update");
                 let result = self
                     .host
                     .request_version(update_protocol::UpdateRequest::Restart, None, |_| {})
@@ -152,7 +153,7 @@ impl RequestHandler for UpdateRequestHandler {
         Box::pin(async move {
             let updates = updates.ok_or("the node is stopping")?;
             let request = serde_json::from_slice(&request)
-                .map_err(|_| "this program does not know the question".to_owned())?;
+                .map_err(|_| "this version of Posthouse does not support the request".to_owned())?;
             updates.handle_request(from, request).await
         })
     }

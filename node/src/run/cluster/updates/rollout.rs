@@ -62,6 +62,19 @@ pub(super) enum RolloutAction {
     Stop(String),
 }
 
+impl RolloutAction {
+    /// Returns the name of the action for the log.
+    pub(super) fn name(&self) -> &'static str {
+        match self {
+            Self::Wait(_) => "wait",
+            Self::Write => "install",
+            Self::Start => "restart",
+            Self::Good => "done",
+            Self::Stop(_) => "stop",
+        }
+    }
+}
+
 /// Decides the next action from the state that the node reported. `health` is whether the rest of
 /// the cluster is healthy, and `waited` is the time since the step began.
 pub(super) fn next_action(
@@ -78,27 +91,26 @@ pub(super) fn next_action(
     let said = match said {
         Ok(said) => said,
         Err(_) if step == RolloutStep::Starting && waited < REBOOT_GRACE_PERIOD => {
-            return RolloutAction::Wait("it starts again".to_owned());
+            return RolloutAction::Wait("restarting".to_owned());
         }
         Err(why) if step == RolloutStep::Starting && waited < TRIAL_TIMEOUT => {
             let minutes = waited.as_secs() / 60;
             return RolloutAction::Wait(format!(
-                "it was started again {minutes} minutes ago and does not answer, which may be the way back to the release before: {why}"
+                "not responding {minutes} minutes after the restart; it may be rolling back to \
+                 the previous release: {why}"
             ));
         }
         Err(why) if step == RolloutStep::Starting => {
-            return RolloutAction::Stop(format!(
-                "it does not answer since it was started again: {why}"
-            ));
+            return RolloutAction::Stop(format!("not responding since the restart: {why}"));
         }
-        Err(why) => return wait_or_stop(HEALTH_TIMEOUT, format!("it does not answer: {why}")),
+        Err(why) => return wait_or_stop(HEALTH_TIMEOUT, format!("not responding: {why}")),
     };
     let Some(releases) = &said.releases else {
         return RolloutAction::Stop(MANUAL_UPDATE_NOTE.to_owned());
     };
     if releases.running == version {
         return match releases.on_trial {
-            true => wait_or_stop(TRIAL_TIMEOUT, "the release is on trial".to_owned()),
+            true => wait_or_stop(TRIAL_TIMEOUT, "the new release is on trial".to_owned()),
             false => RolloutAction::Good,
         };
     }
@@ -106,11 +118,11 @@ pub(super) fn next_action(
     match step {
         RolloutStep::Begun => match health {
             Ok(()) => RolloutAction::Write,
-            Err(why) => wait_or_stop(HEALTH_TIMEOUT, format!("the cluster is not whole: {why}")),
+            Err(why) => wait_or_stop(HEALTH_TIMEOUT, format!("the cluster is degraded: {why}")),
         },
         RolloutStep::Writing if written => match health {
             Ok(()) => RolloutAction::Start,
-            Err(why) => wait_or_stop(INSTALL_TIMEOUT, format!("the cluster is not whole: {why}")),
+            Err(why) => wait_or_stop(INSTALL_TIMEOUT, format!("the cluster is degraded: {why}")),
         },
         RolloutStep::Writing => match &said.work {
             Some(work) if work.failed => RolloutAction::Stop(work.text.clone()),
@@ -118,19 +130,24 @@ pub(super) fn next_action(
             // The node reports no installation in progress because it restarted, so the
             // installation is retried until the timeout.
             None if waited < INSTALL_TIMEOUT => RolloutAction::Write,
-            None => RolloutAction::Stop("it does not write the update".to_owned()),
+            None => RolloutAction::Stop("the installation of the update did not start".to_owned()),
         },
         RolloutStep::Starting
             if written && (RESTART_RESEND_DELAY..SHUTDOWN_TIMEOUT).contains(&waited) =>
         {
             RolloutAction::Start
         }
-        RolloutStep::Starting if written => wait_or_stop(SHUTDOWN_TIMEOUT, "it stops".to_owned()),
+        RolloutStep::Starting if written => {
+            wait_or_stop(SHUTDOWN_TIMEOUT, "shutting down".to_owned())
+        }
         RolloutStep::Starting => match &releases.last {
             Some(last) if last.version == version && !last.kept => {
-                RolloutAction::Stop(format!("the update was taken back: {}", last.reason))
+                RolloutAction::Stop(format!("the update was rolled back: {}", last.reason))
             }
-            _ => RolloutAction::Stop(format!("it runs {} and not the update", releases.running)),
+            _ => RolloutAction::Stop(format!(
+                "it is running {} instead of the update",
+                releases.running
+            )),
         },
     }
 }
@@ -151,11 +168,11 @@ impl Rollout {
             RolloutAction::Wait(text) => shown.note = format!("node {node}: {text}"),
             RolloutAction::Write => {
                 self.step = RolloutStep::Writing;
-                shown.note = format!("node {node} writes the update");
+                shown.note = format!("node {node} is installing the update");
             }
             RolloutAction::Start => {
                 self.step = RolloutStep::Starting;
-                shown.note = format!("node {node} starts again");
+                shown.note = format!("node {node} is restarting");
             }
             RolloutAction::Good => {
                 self.step = RolloutStep::Begun;
@@ -189,7 +206,7 @@ mod tests {
         let last = last.map(|(version, kept)| UpdateOutcome {
             version: version.into(),
             kept,
-            reason: "the gateway does not answer any more".into(),
+            reason: "the gateway no longer responds".into(),
         });
         let releases = ReleaseStatus {
             running: running.into(),
@@ -234,29 +251,29 @@ mod tests {
             ),
             (RolloutStep::Writing, node_running("1", "", None), short, "write"),
             (RolloutStep::Writing, node_running("1", "2", None), short, "start"),
-            (RolloutStep::Starting, node_running("1", "2", None), short, "wait: it stops"),
+            (RolloutStep::Starting, node_running("1", "2", None), short, "wait: shutting down"),
             (RolloutStep::Starting, node_running("1", "2", None), RESTART_RESEND_DELAY, "start"),
-            (RolloutStep::Starting, node_running("1", "2", None), long, "stop: it stops"),
+            (RolloutStep::Starting, node_running("1", "2", None), long, "stop: shutting down"),
             (
                 RolloutStep::Starting,
                 trial(node_running("2", "", None)),
                 short,
-                "wait: the release is on trial",
+                "wait: the new release is on trial",
             ),
             (
                 RolloutStep::Starting,
                 trial(node_running("2", "", None)),
                 long,
-                "stop: the release is on trial",
+                "stop: the new release is on trial",
             ),
             (RolloutStep::Starting, node_running("2", "", Some(("2", true))), short, "good"),
             (
                 RolloutStep::Starting,
                 node_running("1", "", Some(("2", false))),
                 short,
-                "stop: the update was taken back: the gateway",
+                "stop: the update was rolled back: the gateway",
             ),
-            (RolloutStep::Starting, node_running("1", "", None), short, "stop: it runs 1"),
+            (RolloutStep::Starting, node_running("1", "", None), short, "stop: it is running 1"),
         ];
         for (step, said, waited, expected) in cases {
             let found = next_action(step, "2", Ok(&said), Ok(()), waited);
@@ -300,7 +317,7 @@ mod tests {
         };
         assert_eq!(
             unresponsive(RolloutStep::Starting, 9),
-            RolloutAction::Wait("it starts again".into())
+            RolloutAction::Wait("restarting".into())
         );
         assert!(
             matches!(unresponsive(RolloutStep::Starting, 20), RolloutAction::Wait(why) if why.ends_with("no route"))
@@ -327,12 +344,15 @@ mod tests {
                 && round.apply(&RolloutAction::Good)
         );
         assert_eq!((round.current_node(), round.step), (Some(1), RolloutStep::Begun));
-        assert!(!round.apply(&RolloutAction::Wait("it stops".into())), "that need not be kept");
+        assert!(
+            !round.apply(&RolloutAction::Wait("shutting down".into())),
+            "that need not be kept"
+        );
         assert!(round.apply(&RolloutAction::Good));
         assert_eq!((round.shown.state, round.shown.done.clone()), (RoundState::Done, vec![2, 1]));
         assert_eq!(round.current_node(), None);
         let mut round = initial;
-        round.apply(&RolloutAction::Stop("it was taken back".into()));
+        round.apply(&RolloutAction::Stop("it was rolled back".into()));
         assert_eq!(round.shown.state, RoundState::Stopped);
         assert_eq!((round.current_node(), round.shown.waiting), (None, vec![2, 1]));
     }

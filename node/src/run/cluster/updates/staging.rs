@@ -62,10 +62,10 @@ impl StagedUpdate {
     pub(super) fn begin(&mut self, size: Option<u64>, free: u64) -> Result<()> {
         self.discard();
         let needed = size.unwrap_or(0);
-        ensure!(needed <= MAX_UPDATE_BYTES, "this is too large to be an update");
+        ensure!(needed <= MAX_UPDATE_BYTES, "the file is too large to be an update");
         ensure!(
             free >= needed.saturating_add(MIN_FREE_BYTES),
-            "there is not enough room on this node: {} MiB are needed",
+            "not enough disk space on this node: {} MiB are required",
             (needed + MIN_FREE_BYTES) >> 20
         );
         fs::create_dir_all(&self.folder)?;
@@ -76,11 +76,14 @@ impl StagedUpdate {
 
     /// Appends a chunk. `free` is the free disk space in bytes.
     pub(super) fn append(&mut self, part: &[u8], free: u64) -> Result<()> {
-        ensure!(free >= MIN_FREE_BYTES, "there is not enough room on this node");
+        ensure!(free >= MIN_FREE_BYTES, "not enough disk space on this node");
         let path = self.file();
-        let status = self.status.as_mut().context("no update is being received")?;
+        let status = self.status.as_mut().context("no update is being uploaded")?;
         let after = status.received + part.len() as u64;
-        ensure!(after <= status.size.unwrap_or(MAX_UPDATE_BYTES), "more comes than was announced");
+        ensure!(
+            after <= status.size.unwrap_or(MAX_UPDATE_BYTES),
+            "the upload is larger than announced"
+        );
         let mut file = fs::OpenOptions::new().write(true).open(path)?;
         file.seek(SeekFrom::Start(status.received))?;
         file.write_all(part)?;
@@ -90,7 +93,8 @@ impl StagedUpdate {
 
     /// Reads the chunk at `offset`. The result is empty at the end of the file.
     pub(super) fn read_chunk(path: &Path, offset: u64) -> Result<Vec<u8>> {
-        let mut file = fs::File::open(path).context("the update is not here any more")?;
+        let mut file =
+            fs::File::open(path).context("the update file no longer exists on this node")?;
         file.seek(SeekFrom::Start(offset))?;
         let mut chunk = Vec::new();
         file.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)?;
