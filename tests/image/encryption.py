@@ -30,7 +30,7 @@ def encrypted(image, work):
         node.power_on(answers)
         node.expect(SERVES, 120)
         note("encrypted: power-on to serving, both starts", time.monotonic() - node.started + before)
-        check("Nobody has the recovery key" in node.text, "the console does not say that the recovery key is missing")
+        check("The disk has no recovery key" in node.text, "the console does not say that the recovery key is missing")
         key = recovery_key(node)
         retried(lambda: send(node.ports[25], WORD), 30)
         serves(node)
@@ -52,7 +52,7 @@ def updated(node, image, key):
     install(node, version)
     nothing_to_read(node, image)
     run("qemu-img", "resize", "-q", node.disk, "6G")
-    judged(node, f"{re.escape(version)} was kept", starts=1)
+    judged(node, f"{re.escape(version)} succeeded", starts=1)
     check("Recovery key:" not in node.text, "it asks for the recovery key")
     node.choose("Status")
     node.expect(r"\n *(4\.\d+G|5\.\d+G) .*?/var", 60)
@@ -64,22 +64,22 @@ def recovery_key(node):
     node.choose("Disk encryption")
     key = node.expect(r"\n +((?:[b-v]{4}-){7}[b-v]{4})\n", 30).group(1)
     node.answer("last four letters", "xxxx")
-    node.expect("the end of the key above")
+    node.expect("the last four letters of the key above")
     node.answer("last four letters", key[-4:])
-    node.expect("is good from now on")
+    node.expect("recovery key is now active")
     node.back()
     return key
 
 
 def moved(node, image, key):
-    """With another TPM a wrong key does not open the disk, the right one does."""
+    """With another TPM a wrong key does not unlock the disk, the right one does."""
     node.power_off()
     node.clear_tpm()
     node.power_on()
     node.answer("is locked.*Recovery key: ", "cbde" * 8, 120)
     node.screen("locked")
-    node.answer("does not open the disk.*Recovery key: ", key.replace("-", " ").upper())
-    node.expect("TPM of this machine has its key", 120)
+    node.answer("does not unlock the disk.*Recovery key: ", key.replace("-", " ").upper())
+    node.expect("key is now stored in the TPM", 120)
     node.expect(SERVES, 120)
     serves(node)
 
@@ -96,12 +96,12 @@ def power_cuts(node, image, key, count=4):
 
 def forgotten(node, image, key):
     """The reset makes an ordinary disk, and the old one cannot be opened any more."""
-    node.choose("Reset to factory state")
+    node.choose("Factory reset")
     node.answer("Type", "delete mail.example.test")
     node.wait_off()
     check(begins_with(node, 4) == b"LUKS", "the disk was not encrypted")
     node.power_on()
-    node.expect("Set-up code", 120)
+    node.expect("Setup code", 120)
     node.power_off()
     check(begins_with(node, 4) != b"LUKS", "the disk is encrypted still")
 

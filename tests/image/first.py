@@ -71,7 +71,7 @@ def web(image, work):
     node = machine("web", image, work)
     node.power_on()
     try:
-        shown = node.expect(r"https://10\.0\.2\.15:4040/.*?Set-up code:  +(\S+).*?\(SHA-256\):(.*?)Choice", 90)
+        shown = node.expect(r"https://10\.0\.2\.15:4040/.*?Setup code:  +(\S+).*?\(SHA-256\):(.*?)Choice", 90)
         note("web: power-on to the set-up code", time.monotonic() - node.started)
         node.screen("waiting")
         # the lines of the fingerprint, and beside them those of the QR code
@@ -86,7 +86,7 @@ def web(image, work):
         node.power_on()
         node.expect(SERVES, 90)
         note("web: power-on to serving, second start", time.monotonic() - node.started)
-        check("Set-up code" not in node.text, "the second start shows the wizard")
+        check("Setup code" not in node.text, "the second start shows the wizard")
         refused(lambda: Browser(node.ports[4040]).enter("setup/code", {"code": shown[1]}), "")
         check(retried(lambda: subjects(node.ports[993]), 60) == ["first"], "the message is gone")
         node.power_off()
@@ -131,7 +131,7 @@ def restore(image, work):
     node = machine("restore", image, work)
     node.power_on()
     try:
-        code = node.expect(r"Set-up code:  +(\S+)", 90)[1]
+        code = node.expect(r"Setup code:  +(\S+)", 90)[1]
         browser = Browser(node.ports[4040])
         browser.enter("setup/code", {"code": code})
         started, part, state = time.monotonic(), 1 << 20, {"received": 0}

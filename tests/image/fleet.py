@@ -119,13 +119,13 @@ def survivor(image, work):
             wait_for_status(second, "NO MAJORITY ANSWERS")
             for position, (answer, end) in enumerate((
                 ("n", "nothing was changed"),
-                ("y", "everything that is left goes on"),
+                ("y", "the cluster has recovered"),
             )):
-                second.choose("Go on without lost nodes")
+                second.choose("Recover from lost nodes")
                 second.answer("Numbers of the lost nodes", "1", 120)
                 second.answer(r"Go on\? \[y/N\]", answer, 300)
                 second.expect(end, 300)
-                second.expect("Press Return", 300)
+                second.expect("Press Enter", 300)
                 second.screen(f"alone-{position}")
                 second.type()
                 note(f"survivor: {end.strip()}", time.monotonic() - begin)
@@ -163,7 +163,7 @@ def invite(node):
 
 def join_by_hand(node, code):
     node.expect("not set up yet", 180)
-    node.choose("Set up here")
+    node.choose("Set up this node")
     for question, answer in (
         ("Keyboard", ""), ("VLAN", ""), ("Address with prefix", f"{address(3)}/24"), ("Gateway", ""), ("DNS servers", ""),
         ("Time zone", ""), ("Time servers", ""), ("Setup type", "2"), ("Code", code),
@@ -180,7 +180,7 @@ def wait_for_status(node, wanted=r"\n1 +1 +\d +1, 2, 3 \(3 wanted\)"):
     deadline = time.monotonic() + 300 * SLOW
     while time.monotonic() < deadline:
         node.choose("Status")
-        shown = node.expect(r"(.*)Press Return", 60).group(1)
+        shown = node.expect(r"(.*)Press Enter", 60).group(1)
         node.type()
         if re.search(wanted, shown):
             return
@@ -315,7 +315,7 @@ def hanging(image, work):
             node.freeze()
             node.wait_off()
             node.power_on()
-            node.expect(f"! The update to {re.escape(version)} was taken back: the node is not ready", 120)
+            node.expect(f"! The update to {re.escape(version)} was rolled back: the node is not ready", 120)
         finally:
             node.cut()
 
@@ -384,7 +384,7 @@ def join_directory(image, work, facts, environment, tools):
     node.power_on(with_credential(machine))
     try:
         node.expect("not set up yet", 120)
-        node.choose("Set up here")
+        node.choose("Set up this node")
         for question, answer in (
             ("Keyboard", ""), ("VLAN", ""), ("Address with prefix", ""), ("Gateway", ""), ("DNS servers", ""),
             ("Time zone", ""), ("Time servers", ""), ("Setup type", "1"), ("Host name", facts["mail_host"]),

@@ -26,7 +26,7 @@ domain = "example.test"
 name = "admin"
 password = "{PASSWORD}"
 """
-SERVES = "This node serves"
+SERVES = "This node is running"
 PORTS = (25, 993, 4040)
 # A busy machine is no reason to take an update back.
 PATIENT = "posthouse.trial_seconds=3000"
@@ -112,12 +112,12 @@ def short(image, work):
         check(used <= IDLE, f"more than {IDLE} MiB are in use")
         install(node, version)
         subprocess.run(["qemu-img", "resize", "-q", node.disk, "9G"], check=True)
-        judged(node, f"{re.escape(version)} was kept", starts=1)
+        judged(node, f"{re.escape(version)} succeeded", starts=1)
         has_room(node, r"[78]\.\d")
         check("not set up yet" not in node.text, "the second start shows the wizard")
         check(f"Posthouse {version} " in node.text, "the update does not run")
         check(retried(lambda: subjects(node.ports[993]), 60) == ["first"], "the message is gone")
-        node.choose("Ports of the services")
+        node.choose("Service ports")
         node.expect(r"\npop3 +off\n", 60)
         node.answer("Changes")
         node.back()
@@ -141,8 +141,8 @@ def has_room(node, gigabytes):
 def in_vlan_and_back(node, version):
     """A VLAN on the chosen interface gets its address, also when the other release is gone back to; then it is left."""
     network(node, "12", "192.0.2.10/24", r"192\.0\.2\.10")
-    node.choose("Go back to the other release")
-    node.answer("Go back to the other release and restart", "y")
+    node.choose("Roll back to the other release")
+    node.answer("Roll back to the other release and restart", "y")
     node.wait_off()
     node.power_on()
     node.expect(rf"Posthouse {re.escape(version)} .*?{SERVES}.*?https://192\.0\.2\.10:4040/", 150)
@@ -159,7 +159,7 @@ def network(node, vlan, address, told):
     if address != "dhcp":
         node.answer("Gateway")
         node.answer("DNS servers")
-    node.expect(f"This machine has {told}", 60)
+    node.expect(f"IP addresses of this machine: {told}", 60)
     node.back()
 
 
@@ -179,10 +179,10 @@ def wizard(image, work, uefi=False):
     node = machine("wizard", image, work, uefi=uefi)
     node.power_on()
     try:
-        node.expect("Set-up code:  +(\\S+)", 90)
+        node.expect("Setup code:  +(\\S+)", 90)
         note("wizard: power-on to the set-up code", time.monotonic() - node.started)
         node.screen("waiting")
-        node.choose("Set up here")
+        node.choose("Set up this node")
         node.answer("Keyboard", "de-latin1")
         node.answer("VLAN", "")
         node.answer("Address with prefix", "nonsense")
@@ -190,7 +190,7 @@ def wizard(image, work, uefi=False):
         node.answer("Address with prefix", "dhcp")
         node.answer("Time zone", "Europe/Berlin")
         node.answer("Time servers", "")
-        node.expect("This machine has 10.0.2.15")
+        node.expect("IP addresses of this machine: 10.0.2.15")
         node.answer("Setup type", "1")
         node.answer("Host name", "mail.example.test")
         node.answer("Mail domain", "example.test")
@@ -213,19 +213,19 @@ def wizard(image, work, uefi=False):
 
 
 def reset(image, work):
-    """Reset to factory state: only after the phrase, and then nothing is left."""
+    """Factory reset: only after the phrase, and then nothing is left."""
     node = by_answers(image, work, "reset")
     try:
-        node.choose("Reset to factory state")
+        node.choose("Factory reset")
         node.answer("Type", "yes")
         node.expect("Nothing was changed")
         node.back()
-        node.choose("Reset to factory state")
+        node.choose("Factory reset")
         node.answer("Type", "delete mail.example.test")
-        node.expect("deleted at the next start")
+        node.expect("Restarting now to erase this node")
         node.wait_off()
         node.power_on()
-        node.expect("Set-up code", 120)
+        node.expect("Setup code", 120)
         node.screen("afterwards")
         check("mail.example.test" not in node.text, "the old name is still there")
         node.power_off()
@@ -356,7 +356,7 @@ def install(node, version):
     node.choose("Update")
     number = node.expect(rf"(\d+)  posthouse-{re.escape(version)}\.update", 60).group(1)
     node.answer("Number, or URL", number)
-    node.expect("tried at the next start", 240)
+    node.expect("on trial at the next boot", 240)
     node.answer("Restart now", "y")
     node.wait_off()
 
@@ -364,7 +364,7 @@ def install(node, version):
 def outcome(node):
     """How the last update came out, as the menu's Status says; empty: it is not judged yet."""
     node.choose("Status")
-    text = node.expect(r"Running .*?The clock shows", 60).group(0)
+    text = node.expect(r"Running .*?The current time is", 60).group(0)
     node.back()
     found = re.search(r"Last update [^\n]*", text)
     return found.group(0) if found else ""
@@ -395,10 +395,10 @@ def updates(image, work, uefi=True):
     """A broken kernel, program or network in a new release lead back, with the reason; a good release is kept."""
     base, firmware = version_of(image), "uefi" if uefi else "bios"
     cases = [
-        ("kernel", lambda version: variant(image, work, version, "rdinit=/missing"), "taken back: it did not start"),
-        ("program", lambda version: broken_program(image, work, version), "taken back: it did not start"),
-        ("network", lambda version: variant(image, work, version, NETWORKLESS), "taken back: the network"),
-        ("nothing", lambda version: variant(image, work, version, PATIENT), "was kept"),
+        ("kernel", lambda version: variant(image, work, version, "rdinit=/missing"), "rolled back: it did not start"),
+        ("program", lambda version: broken_program(image, work, version), "rolled back: it did not start"),
+        ("network", lambda version: variant(image, work, version, NETWORKLESS), "rolled back: the network"),
+        ("nothing", lambda version: variant(image, work, version, PATIENT), "succeeded"),
     ]
     chosen = os.environ.get("CASES", "").split()
     cases = [(name, f"{base}.{position + 1}", make, expected) for position, (name, make, expected) in enumerate(cases)
@@ -413,9 +413,9 @@ def updates(image, work, uefi=True):
             judged(node, expected)
             note(f"update with {name} broken ({firmware})", time.monotonic() - started)
             node.screen(f"judged-{version}")
-            runs = version if "kept" in expected else base
+            runs = version if "succeeded" in expected else base
             check(f"Posthouse {runs} " in node.text, f"{runs} does not run")
-            check("kept" in expected or f"! The update to {version} was taken back" in node.text, "the console does not say it")
+            check("succeeded" in expected or f"! The update to {version} was rolled back" in node.text, "the console does not say it")
         check(retried(lambda: subjects(node.ports[993]), 60) == ["before"], "the message is gone")
         node.power_off()
     finally:
@@ -504,7 +504,7 @@ def through_administration(image, work, name, offer):
         os.unlink(update)
         admin.ask("POST", "updates/round", {"nodes": []})
         node.wait_off(300)
-        judged(node, f"{re.escape(version)} was kept", starts=1)
+        judged(node, f"{re.escape(version)} succeeded", starts=1)
         done = retried(lambda: Page(node.ports[4040]), 60)
         while json.loads(done.ask("GET", "updates").text)["round"]["state"] == "running":
             time.sleep(2)

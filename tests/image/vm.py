@@ -197,7 +197,7 @@ cat "$file"
         self.type()
 
     def back(self, seconds=120):
-        self.answer("Press Return", "", seconds)
+        self.answer("Press Enter", "", seconds)
 
     def monitor(self, command):
         with socket.socket(socket.AF_UNIX) as monitor:

@@ -115,7 +115,7 @@ impl FakeAppliance {
                 input.read_line(&mut version).ok()?;
                 match version.starts_with(|first: char| first.is_ascii_digit()) {
                     true => json!({ "version": version.trim() }),
-                    false => json!({ "failed": "this is not an update of Posthouse" }),
+                    false => json!({ "failed": "the file is not a Posthouse update" }),
                 }
             }
             "\"install\"" => {

@@ -63,7 +63,10 @@ fn mail_survives_package_upgrade_removal_and_purge() {
 
     // Until it is set up, the node listens only on the set-up port.
     let output = install(&debian, &old);
-    assert!(output.contains("posthouse status") && output.contains("has port 25"), "{output}");
+    assert!(
+        output.contains("posthouse status") && output.contains("is listening on port 25"),
+        "{output}"
+    );
     let listening = debian.shell("ss -ltnpH | grep posthouse").unwrap();
     assert!(listening.contains(":4040") && listening.lines().count() == 1, "{listening}");
     let output = debian.shell("posthouse status").unwrap();
@@ -114,7 +117,7 @@ fn mail_survives_package_upgrade_removal_and_purge() {
     assert_eq!(inbox_ids(&debian), ["kept"]);
 
     let output = debian.shell("dpkg --purge posthouse").unwrap();
-    assert!(output.contains("is kept"), "{output}");
+    assert!(output.contains("has been kept"), "{output}");
     install(&debian, &new);
     assert_eq!(inbox_ids(&debian), ["kept"]);
 

@@ -57,7 +57,7 @@ fn rolling_update_proceeds_in_order_and_stops_at_first_failure() {
     let start = ["update", "cluster", "start"];
     let stderr =
         run_failing(cluster.node(1), &[&start[..], &[nonsense.to_str().unwrap()]].concat());
-    assert!(stderr.contains("not an update"), "{stderr}");
+    assert!(stderr.contains("not a Posthouse update"), "{stderr}");
 
     // Node 2 is updated first, and the release fails its trial there.
     let (bad, _) = write_update_file(folder.path(), "1.1.0");

@@ -59,13 +59,13 @@ fn run_entry(entry: menu::MenuEntry, data: &Path, phase: NodePhase) -> Result<()
     println!("{}\n", entry.title());
     match entry.run(data) {
         Ok(()) => {}
-        Err(error) => println!("\nThat did not work: {error:#}"),
+        Err(error) => println!("\nError: {error:#}"),
     }
     if phase != StatusScreen::capture(data).phase {
         // The action changed the phase, so the next screen will be a different one.
         println!();
     }
-    terminal::prompt("\nPress Return to go back. ");
+    terminal::prompt("\nPress Enter to go back. ");
     terminal::read_line(None).map(drop)
 }
 

@@ -46,7 +46,9 @@ pub(super) fn enable() -> Result<()> {
     let tpm = fs::read_dir("/sys/class/tpmrm").is_ok_and(|mut all| all.next().is_some());
     ensure!(
         tpm,
-        "the disk cannot be encrypted: this machine has no TPM 2.0 to keep the key. In real machines the firmware may have it turned off; virtual ones get one from their hypervisor"
+        "the disk cannot be encrypted: this machine has no TPM 2.0 to store the key. On a \
+         physical machine, check that the TPM is enabled in the firmware; on a virtual machine, \
+         add one in the hypervisor"
     );
     system::recreate_data_partition("encrypted")
 }
@@ -73,7 +75,7 @@ pub(super) fn encrypt(device: &str) -> Result<()> {
 fn prepare() {
     luks::load_drivers();
     if let Err(error) = tpm::reset_lockout_counter() {
-        eprintln!("the TPM goes on counting power cuts: {error:#}");
+        eprintln!("cannot reset the TPM lockout counter: {error:#}");
     }
 }
 
@@ -84,19 +86,21 @@ pub(super) fn unlock(device: &str) -> Result<()> {
     for _ in 0..TPM_ATTEMPTS {
         match luks::open_with_tpm(device) {
             Ok(()) => return Ok(()),
-            Err(error) => eprintln!("the TPM does not give the key: {error:#}"),
+            Err(error) => eprintln!("the TPM did not release the key: {error:#}"),
         }
         std::thread::sleep(TPM_RETRY_DELAY);
     }
     let timeout = update::on_trial().then_some(TRIAL_PROMPT_TIMEOUT);
     prompt::until_unlocked(prompt::terminals(), timeout, |key| {
         Ok(match luks::open(device, key)? {
-            Ok(()) if update::on_trial() => "The disk is open.".to_owned(),
+            Ok(()) if update::on_trial() => "The disk is unlocked.".to_owned(),
             Ok(()) => {
-                "The disk is open. From now on the TPM of this machine has its key.".to_owned()
+                "The disk is unlocked. Its key is now stored in the TPM of this machine.".to_owned()
             }
             Err(error) => format!(
-                "The disk is open. The TPM of this machine cannot keep its key, so every start will ask:\n{error:#}"
+                "The disk is unlocked. The TPM of this machine cannot store its key, so the\n\
+                 recovery key is required at every boot:\n\
+                 {error:#}"
             ),
         })
     })

@@ -18,11 +18,11 @@ pub(super) fn apply(data: &Path) -> Result<()> {
     // default ports, which include that of the web set-up.
     let config = super::node_config(data).unwrap_or_default();
     let mut nft = Command::new("nft").args(["-f", "-"]).stdin(Stdio::piped()).spawn()?;
-    let mut input = nft.stdin.take().context("nft takes no rules")?;
+    let mut input = nft.stdin.take().context("cannot send the rules to nft")?;
     input.write_all(rules(&config).as_bytes())?;
     drop(input);
     if !nft.wait()?.success() {
-        bail!("the firewall's rules were refused");
+        bail!("nft rejected the firewall rules");
     }
     Ok(())
 }

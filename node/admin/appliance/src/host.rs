@@ -55,7 +55,8 @@ fn remove_stale_vlans(current: Option<u16>) {
 
 fn replace_files(folder: &Path, files: &[(String, String)]) -> Result<()> {
     let _ = fs::remove_dir_all(folder);
-    fs::create_dir_all(folder).with_context(|| format!("{} cannot be made", folder.display()))?;
+    fs::create_dir_all(folder)
+        .with_context(|| format!("{} cannot be created", folder.display()))?;
     for (name, content) in files {
         fs::write(folder.join(name), content)?;
     }

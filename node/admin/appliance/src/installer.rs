@@ -89,9 +89,13 @@ fn read_disk(folder: &Path) -> Option<Disk> {
 /// Installs the release on a disk, destroying its contents. `on_progress` receives progress
 /// messages.
 pub(super) fn install(disk: &Disk, on_progress: &mut dyn FnMut(&str)) -> Result<()> {
-    let _lock = lock(&Path::new(RUNTIME_DIR).join(LOCK_FILE), "another console installs already")?;
-    let running = update::running_version().context("this machine does not run the appliance")?;
-    let fact = |name| system::boot_info(name).context("it is not known what was started");
+    let _lock = lock(
+        &Path::new(RUNTIME_DIR).join(LOCK_FILE),
+        "an installation is already running on another console",
+    )?;
+    let running =
+        update::running_version().context("this machine is not running the appliance image")?;
+    let fact = |name| system::boot_info(name).context("cannot determine the boot device");
     let (own, slot) = (fact("disk")?, fact("slot")?);
     // On an installation medium, the BIOS boot code is copied from a file instead of from the boot
     // disk.
@@ -99,7 +103,7 @@ pub(super) fn install(disk: &Disk, on_progress: &mut dyn FnMut(&str)) -> Result<
     let tree = VerityTree::from_cmdline()?;
     let target = format!("/dev/{}", disk.name);
 
-    on_progress("Making partitions");
+    on_progress("Creating partitions");
     let definitions = "--definitions=/usr/lib/repart.d";
     let fresh = ["--empty=force", "--seed=random", "--dry-run=no", definitions, &target];
     system::run("systemd-repart", &fresh)?;
@@ -111,7 +115,7 @@ pub(super) fn install(disk: &Disk, on_progress: &mut dyn FnMut(&str)) -> Result<
     create_boot_partition(&esp?, &running)?;
     let root = root?;
     copy(Path::new(&slot), Path::new(&root), tree.length(), on_progress)?;
-    on_progress("Reading back what was written");
+    on_progress("Verifying the written data");
     tree.verify(&root, on_progress)?;
     // This is the last step, so that the BIOS cannot boot an incomplete disk.
     copy_boot_code(&head.unwrap_or_else(|| own.into()), Path::new(&target))
@@ -123,7 +127,9 @@ fn find_partition(disk: &str, label: &str) -> Result<String> {
     let name = format!("name=\"{label}\"");
     let line = table.lines().find(|line| line.contains(&name));
     let device = line.and_then(|line| line.split_whitespace().next());
-    device.map(str::to_owned).with_context(|| format!("{disk} got no partition {label}"))
+    device
+        .map(str::to_owned)
+        .with_context(|| format!("partition {label} was not created on {disk}"))
 }
 
 /// Creates the boot partition and copies the running release to it.
@@ -131,7 +137,7 @@ fn create_boot_partition(device: &str, running: &str) -> Result<()> {
     system::run("mkfs.vfat", &["-F", "32", "-n", "PHBOOT", device])?;
     let folder = Path::new(RUNTIME_DIR).join("target");
     fs::create_dir_all(&folder)?;
-    let target = folder.to_str().context("a folder has a strange name")?;
+    let target = folder.to_str().context("a directory path is not valid UTF-8")?;
     let _ = system::run("umount", &[target]);
     let from = format!("{ESP}/.");
     system::run("mount", &["-o", "nosuid,nodev,noexec", device, target])?;
@@ -145,7 +151,7 @@ fn create_boot_partition(device: &str, running: &str) -> Result<()> {
         let [a, b] = [Path::new(ESP), &folder].map(|folder| folder.join(&kernel));
         ensure!(
             fs::read(a)? == fs::read(b)?,
-            "the disk does not keep what is written: it may be broken"
+            "the data read back differs from the data written: the disk may be faulty"
         );
         Ok(())
     })();
@@ -160,14 +166,14 @@ fn copy(from: &Path, to: &Path, length: u64, on_progress: &mut dyn FnMut(&str)) 
     let mut buffer = vec![0; COPY_BUFFER_SIZE];
     let mut progress = ProgressReporter::new("Copying the system", length);
     loop {
-        let read = input.read(&mut buffer).context("the medium cannot be read")?;
+        let read = input.read(&mut buffer).context("the installation medium cannot be read")?;
         if read == 0 {
             break;
         }
         output.write_all(&buffer[..read]).context("the disk cannot be written")?;
         progress.add(read as u64, on_progress);
     }
-    ensure!(progress.done == length, "the medium is shorter than it should be");
+    ensure!(progress.done == length, "the installation medium is truncated");
     output.sync_all().context("the disk cannot be written")
 }
 
@@ -198,7 +204,7 @@ impl VerityTree {
     /// Reads the parameters from the kernel command line.
     fn from_cmdline() -> Result<Self> {
         let text = system::kernel_parameter("posthouse.verity").unwrap_or_default();
-        Self::parse(&text).context("the command line names no root")
+        Self::parse(&text).context("the kernel command line specifies no root file system")
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -233,7 +239,8 @@ impl VerityTree {
         let read = read_all(&path, blocks * BLOCK_SIZE, on_progress);
         let _ = system::run("dmsetup", &["remove", "--retry", VERITY_DEVICE]);
         read.context(
-            "what was written is not what the release should be: the medium or the disk is broken",
+            "the installed system failed verification: the installation medium or the disk is \
+             faulty",
         )
     }
 }
@@ -241,10 +248,10 @@ impl VerityTree {
 fn read_all(path: &Path, length: u64, on_progress: &mut dyn FnMut(&str)) -> Result<()> {
     let mut input = fs::File::open(path)?;
     let mut buffer = vec![0; COPY_BUFFER_SIZE];
-    let mut progress = ProgressReporter::new("Checked", length);
+    let mut progress = ProgressReporter::new("Verified", length);
     while progress.done < length {
         let read = input.read(&mut buffer)?;
-        ensure!(read > 0, "it ends too early");
+        ensure!(read > 0, "unexpected end of data");
         progress.add(read as u64, on_progress);
     }
     Ok(())

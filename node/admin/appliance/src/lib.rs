@@ -79,10 +79,10 @@ fn start(data: &Path) -> Result<()> {
     // A failure here is not fatal: a node without answers or with its old settings is better than
     // one that does not boot.
     match provision::import_answers(data) {
-        Ok(Some(found)) => println!("answers were taken from {found}"),
+        Ok(Some(found)) => println!("imported the answers file from {found}"),
         Ok(None) => {}
         Err(error) => {
-            eprintln!("answers cannot be used: {error:#}");
+            eprintln!("the answers file cannot be used: {error:#}");
             let _ = std::fs::write(problem_file(), format!("{error:#}\n"));
         }
     }
@@ -95,7 +95,7 @@ fn node_config(data: &Path) -> Result<NodeConfig> {
     let path = data.join(NodeConfig::FILE);
     if let Ok(found) = fs::symlink_metadata(&path) {
         let plain = found.is_file() && found.len() <= MAX_UNTRUSTED_BYTES;
-        ensure!(plain, "{} is not a file that can be read", path.display());
+        ensure!(plain, "{} is not a readable file", path.display());
     }
     NodeConfig::load(data)
 }

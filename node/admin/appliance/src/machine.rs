@@ -75,7 +75,7 @@ impl MachineSettings {
             (
                 ports::can_be_applied(&self.ports),
                 "ports",
-                "service and port, such as pop3=off or smtp=2525, each port once,",
+                "a service and port, such as pop3=off or smtp=2525, with each port used once",
             ),
             (
                 word(&self.keyboard) && !self.keyboard.contains('/'),
@@ -87,17 +87,17 @@ impl MachineSettings {
                     && !self.time_zone.contains("..")
                     && !self.time_zone.starts_with('/'),
                 "time_zone",
-                "such as Europe/Berlin",
+                "a time zone such as Europe/Berlin",
             ),
             (
                 self.time_servers.iter().all(|server| word(server)),
                 "time_servers",
-                "names or addresses",
+                "host names or IP addresses",
             ),
             (
                 is_interface(&network.interface),
                 "network.interface",
-                "a name such as enp1s0 or a hardware address",
+                "a name such as enp1s0 or a MAC address",
             ),
             (
                 network.vlan.is_none_or(|vlan| (1..=MAX_VLAN).contains(&vlan)),
@@ -107,12 +107,12 @@ impl MachineSettings {
             (
                 network.addresses.iter().all(|one| is_cidr(one)),
                 "network.addresses",
-                "address and prefix, such as 192.0.2.10/24",
+                "an address with a prefix, such as 192.0.2.10/24",
             ),
             (
                 network.gateway.is_empty() || is_address(&network.gateway),
                 "network.gateway",
-                "an address",
+                "an IP address",
             ),
         ];
         let wrong = rows.into_iter().find(|row| !row.0).map(|row| (row.1, row.2));
@@ -127,7 +127,7 @@ impl MachineSettings {
             anyhow::anyhow!("[machine]: {}", super::provision::redact_values(error.message()))
         })?;
         match machine.problem() {
-            Some((field, expected)) => anyhow::bail!("machine.{field}: {expected} is needed"),
+            Some((field, expected)) => anyhow::bail!("machine.{field}: expected {expected}"),
             None => Ok(Some(machine)),
         }
     }

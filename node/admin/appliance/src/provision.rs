@@ -52,7 +52,7 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     }
     let Some(found) = find(&fs::read_to_string(&done).unwrap_or_default()) else { return Ok(None) };
     let source = found.source.clone();
-    let named = || format!("answers from {source}");
+    let named = || format!("answers file from {source}");
     let validated = validate(&found.text).with_context(named)?;
     if validated.machine.as_ref().is_some_and(|machine| machine.encrypt)
         && encryption::device().is_none()
@@ -60,13 +60,13 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
         // Encrypting the disk requires a reboot, so the answers file is left in place and imported
         // at the next boot.
         encryption::enable().with_context(named)?;
-        println!("the disk is encrypted first: the machine starts again");
+        println!("restarting to encrypt the disk first");
         return Ok(None);
     }
     apply(data, validated).with_context(named)?;
     write_file(&done, content_hash(&found.text).as_bytes(), true)?;
     if let Err(error) = wipe(&found) {
-        println!("the offer stays where it was found: {error:#}");
+        println!("cannot delete the answers file from its source: {error:#}");
     }
     Ok(Some(source))
 }
@@ -90,7 +90,7 @@ fn from_credential() -> Option<AnswersSource> {
     let folder = std::env::var_os("CREDENTIALS_DIRECTORY")?;
     let text = read_limited(&Path::new(&folder).join(CREDENTIAL))?;
     Some(AnswersSource {
-        source: "a credential of the hypervisor".to_owned(),
+        source: "a hypervisor credential".to_owned(),
         text,
         wipe: None,
         file: None,
@@ -118,7 +118,7 @@ fn scan_volumes(search: &mut VolumeScanner) -> Option<AnswersSource> {
     }
     let (text, volume, path) = found(&NO_CLOUD_LABELS, USER_DATA)?;
     let text = from_user_data(&text)?;
-    let source = "the user-data of cloud-init".to_owned();
+    let source = "the cloud-init user data".to_owned();
     Some(AnswersSource { source, text, wipe: Some((volume, path)), file: None })
 }
 
@@ -185,7 +185,10 @@ fn validate(text: &str) -> Result<ValidatedAnswers> {
         let mut messages: Vec<_> =
             problems.iter().map(|one| format!("{}: {}", one.field, one.message)).collect();
         messages.extend(users_without_password(&answers).map(|field| {
-            format!("{field}.password: it is needed here, since nobody would see one that is made")
+            format!(
+                "{field}.password is required, because a generated password cannot be displayed \
+                 during unattended setup"
+            )
         }));
         anyhow::ensure!(messages.is_empty(), "{}", messages.join("; "));
     }
@@ -195,14 +198,16 @@ fn validate(text: &str) -> Result<ValidatedAnswers> {
 /// Stores the answers where the node reads them on its first start.
 fn apply(data: &Path, answers: ValidatedAnswers) -> Result<()> {
     fs::create_dir_all(data)?;
-    let user = nix::unistd::User::from_name("posthouse")?.context("there is no user posthouse")?;
+    let user = nix::unistd::User::from_name("posthouse")?
+        .context("the system user posthouse does not exist")?;
     std::os::unix::fs::lchown(data, Some(user.uid.as_raw()), Some(user.gid.as_raw()))?;
     if let Some(machine) = answers.machine {
         machine.save()?;
         if !machine.ports.is_empty() {
             // Change the ports through `posthouse ports`, which runs as the owner of the data
             // directory.
-            let folder = data.to_str().context("the data folder has a strange name")?;
+            let folder =
+                data.to_str().context("the path of the data directory is not valid UTF-8")?;
             let ports: Vec<&str> = machine.ports.iter().map(String::as_str).collect();
             system::run(SERVER_BINARY, &[&["ports", "--data", folder], &ports[..]].concat())?;
         }

@@ -171,7 +171,7 @@ impl VolumeScanner {
             match label {
                 Some(label) => found.push((device, label)),
                 None => {
-                    eprintln!("{device} does not say what is on it, and is left out");
+                    eprintln!("cannot identify the contents of {device}; skipping it");
                     self.unresponsive.push(device);
                 }
             }

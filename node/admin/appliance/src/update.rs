@@ -162,7 +162,7 @@ pub(super) fn revert(data: &Path) -> Result<String> {
     let running = running_version().context(MANUAL_UPDATE_NOTE)?;
     let boot = BootPartition::system();
     let other = boot.fallback(&running);
-    let other = other.context("there is no other release on this machine that was ever good")?;
+    let other = other.context("this machine has no other release that has passed its trial")?;
     // Refuse the rollback if the other release does not support the cluster's feature level. If the
     // level cannot be read, allow it, because unreadable node data is a typical reason for a
     // rollback.
@@ -199,7 +199,7 @@ pub(super) fn keep_only(esp: &Path, version: &str) -> Result<()> {
 /// Returns a warning if the last update was rolled back.
 pub(super) fn rollback_warning() -> Option<String> {
     let last = UpdateState::load().last.filter(|last| !last.kept)?;
-    Some(format!("The update to {} was taken back: {}", last.version, last.reason))
+    Some(format!("The update to {} was rolled back: {}", last.version, last.reason))
 }
 
 fn print_status(json: bool) -> Result<()> {

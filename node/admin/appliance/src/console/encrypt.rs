@@ -9,20 +9,21 @@ use super::terminal;
 use crate::{encryption, node_config};
 
 const UNENCRYPTED_TEXT: &str = "\
-The disk of this machine is not encrypted. It can be, before the node is set up.
+The disk of this machine is not encrypted. You can encrypt it only before the
+node is set up.
 
-The TPM of this machine keeps the key, so that it starts without anybody. Taken
-out of the machine, the disk is worth nothing without the recovery key, which you
-write down.
+The key is stored in the TPM of this machine, so the machine boots unattended.
+Outside this machine, the disk can be read only with the recovery key, which you
+must write down.
 
-The machine starts again and makes the disk anew: network, keyboard and time are
-asked again.
+The machine restarts and reformats the data partition. You must then enter the
+network, keyboard and time settings again.
 ";
 const RECOVERY_KEY_TEXT: &str = "\
-The recovery key opens the disk when the TPM does not: in another machine, with
-another mainboard, after the TPM was cleared. Write it down, and keep it away from
-this machine. It is shown only now; one that was made before is worth nothing
-afterwards.
+The recovery key unlocks the disk when the TPM cannot: in another machine, after
+a mainboard replacement, or after the TPM was cleared. Write it down and store
+it away from this machine. It is shown only once, and it replaces any earlier
+recovery key.
 ";
 
 /// Encrypts the disk of a node that is not set up. If the disk is already encrypted, creates a new
@@ -39,9 +40,9 @@ pub(super) fn configure(data: &Path) -> Result<()> {
     }
     // The node may have been set up in the web UI while the prompt was waiting.
     let is_unconfigured = node_config(data).is_ok_and(|config| config.host.is_empty());
-    ensure!(is_unconfigured, "this node has been set up: its disk cannot be encrypted any more");
+    ensure!(is_unconfigured, "the disk cannot be encrypted after the node has been set up");
     encryption::enable()?;
-    println!("\nThe disk is encrypted at the next start, which is now.");
+    println!("\nRestarting now to encrypt the disk.");
     Ok(())
 }
 
@@ -59,14 +60,14 @@ fn create_recovery_key() -> Result<()> {
         println!("{RECOVERY_KEY_TEXT}\n    {key}\n");
         let validate = |answer: &str| {
             let validate = answer.is_empty() || answer.eq_ignore_ascii_case(end);
-            (!validate).then_some("the end of the key above")
+            (!validate).then_some("the last four letters of the key above")
         };
-        let question = "Its last four letters, when it is written down (empty: not now)";
+        let question = "Write down the key, then enter its last four letters (empty: skip)";
         Ok(!terminal::ask(question, "", validate)?.is_empty())
     })?;
     terminal::clear();
     let message =
-        if confirmed { "The recovery key is good from now on." } else { "Nothing was changed." };
+        if confirmed { "The new recovery key is now active." } else { "Nothing was changed." };
     println!("{message}");
     Ok(())
 }

@@ -13,7 +13,8 @@ pub(super) fn to_disk() -> Result<()> {
     let disks = installer::disks();
     ensure!(
         !disks.is_empty(),
-        "there is no disk of 3 GiB or more besides the medium that was started: connect one, or look at its controller in the firmware"
+        "no disk of 3 GiB or more was found besides the installation medium: connect one, or \
+         check the disk controller settings in the firmware"
     );
     for (position, disk) in disks.iter().enumerate() {
         println!("  {}  {}", position + 1, describe_disk(disk));
@@ -21,22 +22,22 @@ pub(super) fn to_disk() -> Result<()> {
     let chosen =
         |answer: &str| answer.parse::<usize>().ok()?.checked_sub(1).filter(|n| *n < disks.len());
     let validate = |answer: &str| {
-        (!answer.is_empty() && chosen(answer).is_none()).then_some("one of the numbers")
+        (!answer.is_empty() && chosen(answer).is_none()).then_some("one of the listed numbers")
     };
-    let answer = terminal::ask("\nNumber of the disk (empty: back)", "", validate)?;
+    let answer = terminal::ask("\nDisk number (empty: back)", "", validate)?;
     let Some(disk) = chosen(&answer).and_then(|position| disks.get(position)) else {
         return Ok(());
     };
-    println!("\nEverything that is on this disk will be lost:\n  {}\n", describe_disk(disk));
+    println!("\nAll data on this disk will be lost:\n  {}\n", describe_disk(disk));
     let phrase = format!("erase {}", disk.name);
-    if terminal::ask(&format!("Type \"{phrase}\" to go on"), "", |_| None)? != phrase {
+    if terminal::ask(&format!("Type \"{phrase}\" to continue"), "", |_| None)? != phrase {
         println!("\nNothing was changed.");
         return Ok(());
     }
     println!();
     installer::install(disk, &mut |line| println!("{line}"))?;
-    println!("\nPosthouse is on the disk. Take the stick or CD out now.");
-    terminal::ask("Then press Return: the machine starts from its disk", "", |_| None)?;
+    println!("\nPosthouse is installed. Remove the USB stick or CD now.");
+    terminal::ask("Then press Enter to boot from the disk", "", |_| None)?;
     system::shut_down("reboot")
 }
 

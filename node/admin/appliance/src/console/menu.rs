@@ -113,20 +113,20 @@ impl MenuEntry {
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Install => "Install on a disk",
-            Self::SetUp => "Set up here",
+            Self::SetUp => "Set up this node",
             Self::Status => "Status",
             Self::Invite => "Invite another node",
-            Self::RecoverCluster => "Go on without lost nodes",
-            Self::Rejoin => "Let this node in again by a code",
-            Self::Password => "New password for a user",
+            Self::RecoverCluster => "Recover from lost nodes",
+            Self::Rejoin => "Rejoin with an invite code",
+            Self::Password => "Reset a user's password",
             Self::Encryption => "Disk encryption",
             Self::Network => "Network",
-            Self::Ports => "Ports of the services",
+            Self::Ports => "Service ports",
             Self::KeyboardAndTime => "Keyboard and time",
             Self::Update => "Update",
-            Self::Rollback => "Go back to the other release",
+            Self::Rollback => "Roll back to the other release",
             Self::Support => "Support bundle",
-            Self::Reset => "Reset to factory state",
+            Self::Reset => "Factory reset",
             Self::Restart => "Restart",
             Self::PowerOff => "Power off",
         }
@@ -168,7 +168,7 @@ fn show_status(data: &Path) -> Result<()> {
         system::output("df", &["-h", "--output=size,used,avail,pcent,target", "/var"])?.trim_end()
     );
     println!("\n{}", system::output("ip", &["-brief", "address"])?.trim_end());
-    println!("\nThe clock shows {}", system::output("date", &[])?.trim());
+    println!("\nThe current time is {}", system::output("date", &[])?.trim());
     Ok(())
 }
 
@@ -198,7 +198,10 @@ fn install_update(data: &Path) -> Result<()> {
         found.extend(updates.map(|path| path.to_string_lossy().into_owned()));
         found.sort();
     }
-    println!("\nOn the volume {VOLUME_LABEL}:{}", if found.is_empty() { " nothing" } else { "" });
+    println!(
+        "\nUpdates on the volume {VOLUME_LABEL}:{}",
+        if found.is_empty() { " none" } else { "" }
+    );
     for (position, path) in found.iter().enumerate() {
         println!("  {}  {}", position + 1, path.rsplit('/').next().unwrap_or_default());
     }
@@ -208,9 +211,9 @@ fn install_update(data: &Path) -> Result<()> {
     }
     let listed = choice.parse::<usize>().ok().and_then(|n| n.checked_sub(1));
     let source = match listed {
-        Some(position) => found.get(position).context("there is no such number")?,
+        Some(position) => found.get(position).context("that number is not in the list")?,
         None if choice.contains("://") => &choice,
-        None => bail!("a number from the list or a URL is needed"),
+        None => bail!("enter a number from the list or a URL"),
     };
     let done = repair::run_command(data, &["update", "install", source])?;
     drop(volume);
@@ -221,26 +224,24 @@ fn roll_back(data: &Path) -> Result<()> {
     for line in update::status_lines() {
         println!("{line}");
     }
-    if !terminal::confirm("\nGo back to the other release and restart", false)? {
+    if !terminal::confirm("\nRoll back to the other release and restart", false)? {
         return Ok(());
     }
-    println!("{} is started now.", update::revert(data)?);
+    println!("Restarting into {}.", update::revert(data)?);
     system::shut_down("reboot")
 }
 
 fn factory_reset(data: &Path) -> Result<()> {
     let host = node_config(data).unwrap_or_default().host;
     let phrase = format!("delete {}", if host.is_empty() { "everything" } else { &host });
-    println!(
-        "All mail, settings and accounts on this node will be deleted, and cannot be brought back."
-    );
-    println!("Other nodes of the cluster keep what they have; remove this one there.\n");
-    if terminal::ask(&format!("Type \"{phrase}\" to go on"), "", |_| None)? != phrase {
+    println!("All mail, settings and accounts on this node will be permanently deleted.");
+    println!("Other nodes keep their data. Remove this node from the cluster on one of them.\n");
+    if terminal::ask(&format!("Type \"{phrase}\" to continue"), "", |_| None)? != phrase {
         println!("\nNothing was changed.");
         return Ok(());
     }
     system::recreate_data_partition("plain")?;
-    println!("\nThe node is deleted at the next start, which is now.");
+    println!("\nRestarting now to erase this node.");
     Ok(())
 }
 

@@ -15,14 +15,16 @@ use crate::{NODE_UNIT, SERVER_BINARY, system};
 /// lost.
 pub(super) fn recover_cluster(data: &Path) -> Result<()> {
     println!(
-        "For nodes that will never come back. What may be missing is said before anything is done.\n\
-         Turn them off first: whatever such a node still takes would be lost.\n"
+        "Use this only for nodes that will never come back. Possible data loss is shown\n\
+         before anything is changed. Shut the lost nodes down first: any data that they\n\
+         still accept would be lost.\n"
     );
     let status = status(data)?;
     members(&status).iter().for_each(|line| println!("{line}"));
     let orphans = has_orphaned_store(&status);
-    let validate = |text: &str| parse_node_ids(text).is_none().then_some("numbers such as 1 3");
-    let none = if orphans { "all are removed" } else { "back" };
+    let validate =
+        |text: &str| parse_node_ids(text).is_none().then_some("node numbers, such as 1 3");
+    let none = if orphans { "already removed" } else { "back" };
     let question = format!("\nNumbers of the lost nodes (empty: {none})");
     let lost = parse_node_ids(&terminal::ask(&question, "", validate)?).unwrap_or_default();
     println!();
@@ -40,10 +42,11 @@ pub(super) fn recover_cluster(data: &Path) -> Result<()> {
 /// or it missed a CA rotation.
 pub(super) fn rejoin(data: &Path) -> Result<()> {
     println!(
-        "For a member whose certificate has ended, or that missed a new authority. It keeps everything.\n\
-         Make a code on another node: page Cluster, or the console there.\n"
+        "Use this if the node's cluster certificate has expired, or if the node missed a\n\
+         CA rotation. The node keeps all its data. Create an invite code on another node,\n\
+         in the admin console (System > Cluster) or in its appliance console.\n"
     );
-    let code = terminal::ask("Code (empty: back)", "", |_| None)?;
+    let code = terminal::ask("Invite code (empty: back)", "", |_| None)?;
     if code.is_empty() {
         return Ok(());
     }
@@ -52,7 +55,7 @@ pub(super) fn rejoin(data: &Path) -> Result<()> {
 
 /// Sets a new password for a user who has lost it, in particular for the last administrator.
 pub(super) fn reset_password(data: &Path) -> Result<()> {
-    let name = terminal::ask("Login name (empty: back)", "", |_| None)?;
+    let name = terminal::ask("User name (empty: back)", "", |_| None)?;
     if name.is_empty() {
         return Ok(());
     }
@@ -75,13 +78,14 @@ pub(super) fn run_command(data: &Path, words: &[&str]) -> Result<bool> {
 }
 
 fn arguments<'a>(data: &'a Path, words: &[&'a str]) -> Result<Vec<&'a str>> {
-    let data = data.to_str().context("the data folder has a strange name")?;
+    let data = data.to_str().context("the path of the data directory is not valid UTF-8")?;
     Ok([words, &["--data", data]].concat())
 }
 
 fn status(data: &Path) -> Result<ClusterStatus> {
     let text = system::output(SERVER_BINARY, &arguments(data, &["cluster", "status", "--json"])?)?;
-    serde_json::from_str(&text).context("the node's answer is not the one of this version")
+    serde_json::from_str(&text)
+        .context("the node's response does not match this version of Posthouse")
 }
 
 /// Returns whether a store has no leader and no replica except on this node. This happens if the
@@ -100,8 +104,8 @@ fn members(status: &ClusterStatus) -> Vec<String> {
     let members = status.nodes.iter().filter(|node| !is_removed(status, node.id));
     let state = |node: &ClusterNode| match node.reachable {
         _ if node.id == status.this_node => "this node",
-        true => "answers",
-        false => "DOES NOT ANSWER",
+        true => "responding",
+        false => "NOT RESPONDING",
     };
     members.map(|node| format!("  {}  {}: {}", node.id, node.host, state(node))).collect()
 }

@@ -56,7 +56,7 @@ pub(super) fn restart_after_aborted_setup(data: &Path) {
 /// Configures the keyboard, network and time, and then sets up the node.
 pub(super) fn run_setup(data: &Path) -> Result<()> {
     let _lock = lock()?;
-    println!("Return takes what stands in brackets. Ctrl-C breaks off; then nothing is set up.\n");
+    println!("Press Enter to accept the value in brackets. Ctrl-C cancels the setup.\n");
     encrypt::ensure_recovery_key()?;
     let mut machine = MachineSettings::load();
     ask_keyboard(&mut machine)?;
@@ -75,7 +75,7 @@ fn set_up_node(data: &Path) -> Result<()> {
     for name in [ANSWERS_FILE, ANSWERS_ERROR_FILE] {
         let _ = erase(&data.join(name));
     }
-    let folder = data.to_str().context("the data folder has a strange name")?;
+    let folder = data.to_str().context("the path of the data directory is not valid UTF-8")?;
     let user = ["--reuid=posthouse", "--regid=posthouse", "--clear-groups"];
     let capabilities =
         ["--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service", "--no-new-privs"];
@@ -104,7 +104,7 @@ pub(super) fn configure_keyboard_and_time(data: &Path) -> Result<()> {
     ask_keyboard(&mut machine)?;
     ask_time(&mut machine)?;
     host::reconfigure(&machine, data)?;
-    println!("The clock shows {}", system::output("date", &[])?.trim());
+    println!("The current time is {}", system::output("date", &[])?.trim());
     Ok(())
 }
 
@@ -115,7 +115,7 @@ fn ask_keyboard(machine: &mut MachineSettings) -> Result<()> {
     }
     let validate = |answer: &str| {
         (!host::is_known_layout(resolve_layout(answer)))
-            .then_some("a number, or the name of a layout,")
+            .then_some("a number or the name of a layout")
     };
     let answer = terminal::ask("Keyboard (number, or another layout's name)", current, validate)?;
     machine.keyboard = resolve_layout(&answer).to_owned();
@@ -167,22 +167,22 @@ fn ask_network(machine: &mut MachineSettings) -> Result<()> {
     let vlan = before.vlan.map(|id| id.to_string()).unwrap_or_default();
     let vlan = ask_with_keyword("VLAN", "none", &vlan, |answer| {
         let validate = answer.parse().is_ok_and(|id: u16| (1..=4094).contains(&id));
-        (!validate).then_some("none, or a number from 1 to 4094,")
+        (!validate).then_some("none, or a number from 1 to 4094")
     })?;
     network.vlan = vlan.parse().ok();
     let current = before.addresses.join(", ");
     let address =
         ask_with_keyword("Address with prefix (192.0.2.10/24)", "dhcp", &current, |answer| {
             (!split_list(answer).iter().all(|one| machine::is_cidr(one)))
-                .then_some("dhcp, or an address with a prefix such as 192.0.2.10/24,")
+                .then_some("dhcp, or an address with a prefix such as 192.0.2.10/24")
         })?;
     network.addresses = split_list(&address);
     if !network.addresses.is_empty() {
-        let one = |answer: &str| (!machine::is_address(answer)).then_some("none, or an address,");
+        let one = |answer: &str| (!machine::is_address(answer)).then_some("none, or an IP address");
         network.gateway = ask_with_keyword("Gateway", "none", &before.gateway, one)?;
         let all = |answer: &str| {
             (!split_list(answer).iter().all(|one| machine::is_address(one)))
-                .then_some("none, or addresses")
+                .then_some("none, or IP addresses")
         };
         network.dns =
             split_list(&ask_with_keyword("DNS servers", "none", &before.dns.join(", "), all)?);
@@ -193,7 +193,7 @@ fn ask_network(machine: &mut MachineSettings) -> Result<()> {
     }
     machine.network = network;
     match machine.problem() {
-        Some((field, expected)) => bail!("{field}: {expected} is needed"),
+        Some((field, expected)) => bail!("{field}: expected {expected}"),
         None => Ok(()),
     }
 }
@@ -222,7 +222,7 @@ fn ask_interface(current: &str) -> Result<String> {
     if all.len() < 2 {
         return Ok(current.and_then(hardware).unwrap_or_default());
     }
-    println!("  0  every interface");
+    println!("  0  all interfaces");
     for (position, (name, address)) in all.iter().enumerate() {
         let carrier =
             fs::read_to_string(format!("/sys/class/net/{name}/carrier")).unwrap_or_default();
@@ -231,7 +231,7 @@ fn ask_interface(current: &str) -> Result<String> {
     }
     let validate = |answer: &str| {
         (!answer.parse::<usize>().is_ok_and(|number| number <= all.len()))
-            .then_some("one of the numbers")
+            .then_some("one of the listed numbers")
     };
     let current = current.map_or(0, |position| position + 1).to_string();
     let chosen: usize = terminal::ask("Interface", &current, validate)?.parse().unwrap_or(0);
@@ -256,12 +256,12 @@ fn wait_for_address(machine: &MachineSettings) {
         };
         if is_configured {
             let found: Vec<_> = found.iter().map(ToString::to_string).collect();
-            println!("This machine has {}", found.join(", "));
+            println!("IP addresses of this machine: {}", found.join(", "));
             return;
         }
         std::thread::sleep(std::time::Duration::from_millis(500));
     }
-    println!("This machine has no address yet: look at the cable, or answer again.");
+    println!("This machine has no IP address yet: check the cable and the network settings.");
 }
 
 /// Splits text at commas and spaces.

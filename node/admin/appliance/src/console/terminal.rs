@@ -50,7 +50,7 @@ pub(super) fn read_line(timeout: Option<Duration>) -> Result<TerminalInput> {
         match poll(&mut wanted, wait) {
             Ok(0) | Err(nix::errno::Errno::EINTR) => return Ok(TerminalInput::Timeout),
             Ok(_) => {}
-            Err(error) => return Err(error).context("the terminal failed"),
+            Err(error) => return Err(error).context("cannot read from the terminal"),
         }
     }
     let mut text = String::new();
@@ -72,12 +72,12 @@ pub(super) fn ask(
             default => prompt(&format!("{question} [{default}]: ")),
         }
         let TerminalInput::Text(answer) = read_line(None)? else {
-            anyhow::bail!("the terminal went away")
+            anyhow::bail!("the terminal was closed")
         };
         let answer = if answer.is_empty() { default.to_owned() } else { answer };
         match validate(&answer) {
             None => return Ok(answer),
-            Some(expected) => println!("  {expected} is needed"),
+            Some(expected) => println!("  Enter {expected}."),
         }
     }
 }

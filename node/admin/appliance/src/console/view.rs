@@ -82,7 +82,9 @@ impl StatusScreen {
                 (NodePhase::NoData, _) => "The data partition cannot be used.",
                 (NodePhase::Starting, _) => "The node is starting.",
                 (NodePhase::AwaitingSetup, _) => "This node is not set up yet. In a browser, open",
-                (NodePhase::Configured, true) => "This node serves. Administration in a browser:",
+                (NodePhase::Configured, true) => {
+                    "This node is running. Open the admin console in a browser:"
+                }
                 (NodePhase::Configured, false) => "The node is set up and starting.",
             }
             .to_owned(),
@@ -108,11 +110,11 @@ impl StatusScreen {
         let mut details: Vec<String> = urls.iter().take(4).map(|url| format!("  {url}")).collect();
         if !notice.code.is_empty() {
             details.push(String::new());
-            details.push(format!("  Set-up code:  {}", notice.code));
+            details.push(format!("  Setup code:  {}", notice.code));
         }
         if !self.fingerprint.is_empty() {
             details.push(String::new());
-            details.push("  Fingerprint of its certificate (SHA-256):".to_owned());
+            details.push("  Certificate fingerprint (SHA-256):".to_owned());
             details.extend(fingerprint_lines(&self.fingerprint).map(|line| format!("    {line}")));
         }
         // The details and the QR code are placed side by side to fit a 24-line screen.
@@ -134,14 +136,16 @@ fn warnings(data: &Path, phase: NodePhase) -> Vec<String> {
     all.extend(update::rollback_warning());
     let disk_warning = match phase {
         NodePhase::NoData if encryption::device().is_some() => {
-            Some("It is encrypted. Restart to type its recovery key.")
+            Some("The partition is encrypted. Restart to enter its recovery key.")
         }
-        NodePhase::NoData if installer::is_boot_disk_too_small() => Some(
-            "The disk has no room for it: make the disk 4 GiB or larger, for instance in the hypervisor, and restart.",
-        ),
-        NodePhase::NoData => Some("See the support bundle, or reset to factory state."),
+        NodePhase::NoData if installer::is_boot_disk_too_small() => {
+            Some("The disk is too small: enlarge it to at least 4 GiB and restart.")
+        }
+        NodePhase::NoData => {
+            Some("Create a support bundle to find the cause, or choose Factory reset.")
+        }
         NodePhase::AwaitingSetup | NodePhase::Configured if encryption::lacks_recovery_key() => {
-            Some("Nobody has the recovery key of the disk: choose Disk encryption.")
+            Some("The disk has no recovery key: choose Disk encryption to create one.")
         }
         _ => None,
     };
@@ -161,7 +165,9 @@ fn warnings(data: &Path, phase: NodePhase) -> Vec<String> {
     let reasons = sanitise_lines(notice::read_not_ready());
     all.extend(reasons.iter().map(|reason| format!("The node is not ready: {reason}")));
     if data.join(ANSWERS_FILE).exists() {
-        all.push("Answers wait to be applied; setting up by hand throws them away.".to_owned());
+        all.push(
+            "An answers file is pending; setting up the node manually discards it.".to_owned(),
+        );
     }
     all
 }
@@ -179,11 +185,11 @@ fn sanitise_lines(bytes: Option<Vec<u8>>) -> Vec<String> {
 /// constant redrawing would make it unreadable.
 fn disk_space_warning(free: u64, total: u64) -> Option<&'static str> {
     match () {
-        () if free < PlacementRules::default().low_disk => Some(
-            "The disk is full: new mail waits at its senders. Make the disk larger and restart.",
-        ),
+        () if free < PlacementRules::default().low_disk => {
+            Some("The disk is full: incoming mail is deferred. Enlarge the disk and restart.")
+        }
         () if nearly_full(free, total) => {
-            Some("The disk is nearly full. Make it larger and restart, or move mailboxes away.")
+            Some("The disk is nearly full. Enlarge it and restart, or move mailboxes elsewhere.")
         }
         () => None,
     }

@@ -96,7 +96,7 @@ pub(super) fn replace_recovery_key(device: &str, key: &RecoveryKey) -> Result<()
         &FAST_PBKDF_ARGS,
         &[device, file.path()],
     ])
-    .context("the TPM of this machine does not give its key")?;
+    .context("the TPM of this machine did not release the key")?;
     // Verify that the new key slot exists before removing the old ones, because cryptsetup would
     // remove even the last key.
     let after = KeySlots::read(device)?;
@@ -135,7 +135,7 @@ impl KeySlots {
 
     fn parse(text: &str) -> Result<Self> {
         let header: LuksHeader =
-            serde_json::from_str(text).context("the disk's header is damaged")?;
+            serde_json::from_str(text).context("the LUKS header of the disk is damaged")?;
         let by_tpm = |slot: &String| {
             header.tokens.values().any(|one| one.kind == TPM_TOKEN && one.keyslots.contains(slot))
         };

@@ -19,13 +19,12 @@ const SKIP_KEYWORD: &str = "without";
 const INTRO_TEXT: &str = "\x1b[H\x1b[2J
 The disk of this machine is locked.
 
-The TPM of the machine that it was set up in keeps its key, and this one does not
-give it: the disk has moved, the mainboard is new, the TPM was cleared, or Secure
-Boot was changed.
+The TPM did not release the key. The disk was moved to another machine, the
+mainboard was replaced, the TPM was cleared, or Secure Boot was changed.
 
-Type the recovery key; capitals, spaces and dashes do not matter.
-Or type \"without\" to start without the data: for the other release, a support
-bundle, or the reset.
+Enter the recovery key; case, spaces and dashes are ignored.
+Or enter \"without\" to start without the data partition, in order to roll back
+to the other release, create a support bundle or perform a factory reset.
 ";
 const PROMPT: &str = "\nRecovery key: ";
 
@@ -74,14 +73,18 @@ pub(super) fn until_unlocked(
     loop {
         let line = match deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()))
         {
-            Some(left) => lines.recv_timeout(left).context("nobody has typed the key in time"),
-            None => lines.recv().context("there is no terminal to ask for the key"),
+            Some(left) => {
+                lines.recv_timeout(left).context("timed out waiting for the recovery key")
+            }
+            None => {
+                lines.recv().context("there is no terminal on which to prompt for the recovery key")
+            }
         };
         let (number, line) = line?;
         let Some(output) = outputs.get_mut(number) else { continue };
         match (line.trim(), RecoveryKey::parse(&line)) {
             ("", _) => write_text(output, &[PROMPT]),
-            (SKIP_KEYWORD, _) => bail!("started without the data, as was asked for"),
+            (SKIP_KEYWORD, _) => bail!("started without the data partition, as requested"),
             (_, None) => {
                 write_text(output, &["A recovery key has 32 letters in groups of four.", PROMPT])
             }
@@ -92,7 +95,7 @@ pub(super) fn until_unlocked(
                 }
                 Err(error) => {
                     eprintln!("{error:#}");
-                    write_text(output, &["This key does not open the disk.", PROMPT]);
+                    write_text(output, &["This key does not unlock the disk.", PROMPT]);
                 }
             },
         }
@@ -152,7 +155,7 @@ mod tests {
         until_unlocked(vec![terminal], None, open).unwrap();
         let text = screen.text();
         assert_eq!(text.matches(PROMPT).count(), 4, "{text}");
-        for part in ["is locked", "32 letters", "does not open", "it is open"] {
+        for part in ["is locked", "32 letters", "does not unlock", "it is open"] {
             assert_eq!(text.matches(part).count(), 1, "{part} in {text}");
         }
         assert!(!text.contains("bbbb"), "{text}");
@@ -178,7 +181,7 @@ mod tests {
         let terminal = Terminal { input, output: Box::new(Screen::default()) };
         let message =
             until_unlocked(vec![terminal], Some(Duration::ZERO), open).unwrap_err().to_string();
-        assert!(message.contains("in time"), "{message}");
+        assert!(message.contains("timed out"), "{message}");
         assert!(until_unlocked(Vec::new(), None, open).is_err(), "nobody can be asked");
     }
 }

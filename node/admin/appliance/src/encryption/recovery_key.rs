@@ -24,7 +24,7 @@ impl RecoveryKey {
     pub(super) fn generate() -> Result<Self> {
         let mut bytes = Zeroizing::new([0_u8; KEY_BYTES]);
         let filled = SystemRandom::new().fill(bytes.as_mut_slice());
-        filled.ok().context("the system gives no random numbers")?;
+        filled.ok().context("the system random number generator failed")?;
         let letter = |value: u8| char::from(ALPHABET[usize::from(value & 15)]);
         let letters = bytes.iter().flat_map(|byte| [letter(byte >> 4), letter(*byte)]);
         Ok(Self::from_letters(letters))
@@ -80,7 +80,7 @@ impl KeyFile {
     pub(super) fn new(key: &RecoveryKey) -> Result<Self> {
         let mut number = [0_u8; 8];
         let filled = SystemRandom::new().fill(&mut number);
-        filled.ok().context("the system gives no random numbers")?;
+        filled.ok().context("the system random number generator failed")?;
         let name = format!("key-{:016x}", u64::from_le_bytes(number));
         let file = Self(PathBuf::from(RUNTIME_DIR).join(name));
         let options = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&file.0);

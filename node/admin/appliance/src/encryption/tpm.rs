@@ -36,8 +36,8 @@ fn reset(device: &Path) -> Result<()> {
     let code = response
         .get(6..RESPONSE_HEADER_LEN)
         .filter(|_| length >= RESPONSE_HEADER_LEN)
-        .context("no whole answer")?;
-    ensure!(code == [0; 4], "it answers {code:02x?}");
+        .context("incomplete response from the TPM")?;
+    ensure!(code == [0; 4], "the TPM returned response code {code:02x?}");
     Ok(())
 }
 

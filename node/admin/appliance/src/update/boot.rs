@@ -40,9 +40,9 @@ impl InstalledRelease {
     pub(super) fn status_text(&self) -> String {
         match self.attempts_left {
             None => "good".to_owned(),
-            Some(0) if self.is_set_aside => "good, set aside".to_owned(),
-            Some(0) => "given up".to_owned(),
-            Some(attempts_left) => format!("on trial, {attempts_left} more tries"),
+            Some(0) if self.is_set_aside => "good, inactive".to_owned(),
+            Some(0) => "failed".to_owned(),
+            Some(attempts_left) => format!("on trial, {attempts_left} boot attempts left"),
         }
     }
 }

@@ -82,8 +82,8 @@ impl TrustedKey {
     pub(super) fn read(path: &Path) -> Result<Self> {
         let text = fs::read_to_string(path)?;
         let line = text.lines().rfind(|line| !line.starts_with('#')).unwrap_or_default();
-        let key = STANDARD.decode(line.trim()).context("it is not a key in base64")?;
-        ensure!(key.len() == 32, "an Ed25519 key has 32 bytes");
+        let key = STANDARD.decode(line.trim()).context("the key is not valid base64")?;
+        ensure!(key.len() == 32, "an Ed25519 key must be 32 bytes long");
         Ok(Self(key))
     }
 
@@ -100,22 +100,23 @@ impl TrustedKey {
 /// trusted.
 pub(super) fn read_manifest(input: &mut impl Read, trusted: &[TrustedKey]) -> Result<Manifest> {
     let mut magic = [0; MAGIC.len()];
-    input.read_exact(&mut magic).context("it is too short to be an update")?;
-    ensure!(magic == MAGIC, "this is not an update of Posthouse");
+    input.read_exact(&mut magic).context("the file is too short to be an update")?;
+    ensure!(magic == MAGIC, "the file is not a Posthouse update");
     let mut length = [0; 4];
     input.read_exact(&mut length)?;
     let length = u32::from_be_bytes(length);
-    ensure!(length <= MAX_MANIFEST, "this is not an update of Posthouse");
+    ensure!(length <= MAX_MANIFEST, "the file is not a Posthouse update");
     let mut manifest = vec![0; usize::try_from(length)?];
-    input.read_exact(&mut manifest).context("the file is cut off")?;
+    input.read_exact(&mut manifest).context("the file is truncated")?;
     let mut signature = [0; SIGNATURE_LEN];
-    input.read_exact(&mut signature).context("the file is cut off")?;
+    input.read_exact(&mut signature).context("the file is truncated")?;
     let signed = [SIGNATURE_CONTEXT, &manifest].concat();
     let good = |key: &TrustedKey| {
         UnparsedPublicKey::new(&ED25519, &key.0).verify(&signed, &signature).is_ok()
     };
-    ensure!(trusted.iter().any(good), "it is not signed by a key that this node trusts");
-    let manifest: Manifest = serde_json::from_slice(&manifest).context("its list is damaged")?;
+    ensure!(trusted.iter().any(good), "the update is not signed by a key that this node trusts");
+    let manifest: Manifest =
+        serde_json::from_slice(&manifest).context("the update manifest is damaged")?;
     validate(&manifest)?;
     Ok(manifest)
 }
@@ -127,7 +128,7 @@ fn validate(manifest: &Manifest) -> Result<()> {
         version.starts_with(|c: char| c.is_ascii_digit())
             && version.len() <= 64
             && version.chars().all(word),
-        "the name of its version cannot be used"
+        "the update has an invalid version name"
     );
     let known: Vec<_> = manifest
         .parts
@@ -135,8 +136,11 @@ fn validate(manifest: &Manifest) -> Result<()> {
         .filter(|part| part.is_known())
         .map(|part| part.name.as_str())
         .collect();
-    ensure!(known == PARTS, "it does not hold the parts of a release");
-    ensure!(manifest.parts.iter().all(|part| part.size <= MAX_PART), "a part is too large");
+    ensure!(known == PARTS, "the update does not contain the expected parts of a release");
+    ensure!(
+        manifest.parts.iter().all(|part| part.size <= MAX_PART),
+        "a part of the update is too large"
+    );
     Ok(())
 }
 
@@ -154,7 +158,7 @@ pub(super) fn copy_part(
         let want = usize::try_from(left)?.min(BUFFER_SIZE);
         let count = input.read(&mut buffer[..want])?;
         if count == 0 {
-            bail!("the update is cut off in {}", part.name);
+            bail!("the update is truncated in {}", part.name);
         }
         hash.update(&buffer[..count]);
         output
@@ -240,14 +244,14 @@ pub(super) fn sign(path: &Path, key: &Path) -> Result<()> {
 /// Generates a signing key. The private key is written to `path`, and the public key next to it.
 pub(super) fn generate_key(path: &Path) -> Result<()> {
     let secret = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new())
-        .map_err(|_| anyhow::anyhow!("no key can be made"))?;
+        .map_err(|_| anyhow::anyhow!("cannot generate a key"))?;
     let pair = Ed25519KeyPair::from_pkcs8(secret.as_ref())
-        .map_err(|_| anyhow::anyhow!("no key can be made"))?;
+        .map_err(|_| anyhow::anyhow!("cannot generate a key"))?;
     let public = format!("{}\n", STANDARD.encode(pair.public_key().as_ref()));
     // An existing key is never overwritten, because installations that trust it could not be
     // updated any more.
     let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-    let mut file = file.with_context(|| format!("{} cannot be made", path.display()))?;
+    let mut file = file.with_context(|| format!("{} cannot be created", path.display()))?;
     file.write_all(secret.as_ref())?;
     file.sync_all()?;
     let mut sibling = path.as_os_str().to_owned();

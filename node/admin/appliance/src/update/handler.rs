@@ -42,7 +42,7 @@ pub(super) fn handle_request(data: &Path, input: impl Read, mut output: impl Wri
     let mut input = BufReader::with_capacity(1 << 20, input);
     let mut line = String::new();
     input.by_ref().take(MAX_REQUEST_BYTES).read_line(&mut line)?;
-    let request: UpdateRequest = serde_json::from_str(&line).context("this is no question")?;
+    let request: UpdateRequest = serde_json::from_str(&line).context("malformed request")?;
     let mut on_progress = |text: &str| {
         // The request is carried out even if the client has stopped listening.
         let _ = write_response(&mut output, &UpdateResponse::Progress(text.to_owned()));
@@ -93,7 +93,7 @@ mod tests {
     fn invalid_bundles_and_non_appliance_hosts_get_errors() {
         for (request, expected) in [
             ("\"releases\"\n", "a system of its own"),
-            ("\"check\"\nposthouse-update 0\n", "not an update of Posthouse"),
+            ("\"check\"\nposthouse-update 0\n", "not a Posthouse update"),
             ("\"check\"\n", "too short"),
             ("\"install\"\nposthouse-update 1\n", "a system of its own"),
             ("\"revert\"\n", "a system of its own"),

@@ -29,7 +29,7 @@ pub(super) fn install(input: &mut impl Read, on_progress: &mut dyn FnMut(&str)) 
     let boot = BootPartition::system();
     match boot.on_trial(&running) {
         Some(false) => {}
-        Some(true) => bail!("{running} is on trial itself: wait until it is confirmed"),
+        Some(true) => bail!("{running} is still on trial: wait until it is confirmed"),
         None => bail!("the boot partition cannot be read"),
     }
     let manifest =
@@ -39,11 +39,12 @@ pub(super) fn install(input: &mut impl Read, on_progress: &mut dyn FnMut(&str)) 
     // `posthouse update revert` returns to the previous release.
     ensure!(
         compare_versions(&version, &running).is_gt(),
-        "{version} is not newer than {running}, which runs here"
+        "{version} is not newer than the running release {running}"
     );
     ensure!(
         format::can_read(manifest.readable_since),
-        "{running} could not go on with the data that {version} writes, so a failed update could not be taken back; install a release between the two first"
+        "{running} cannot read the data that {version} writes, so a failed update could not be \
+         rolled back; install an intermediate release first"
     );
     let slot = inactive_slot()?;
     on_progress(&format!(
@@ -62,7 +63,9 @@ pub(super) fn install(input: &mut impl Read, on_progress: &mut dyn FnMut(&str)) 
     };
     UpdateState { pending: Some(pending), ..UpdateState::default() }.save()?;
     boot.start_trial(&version, &kernel)?;
-    on_progress(&format!("{version} is tried at the next start, and kept only if it works"));
+    on_progress(&format!(
+        "{version} starts on trial at the next boot, and is rolled back if it fails"
+    ));
     Ok(version)
 }
 
@@ -116,7 +119,11 @@ fn verify_written(path: &Path, part: &bundle::BundlePart) -> Result<()> {
         nix::fcntl::posix_fadvise(&file, 0, 0, nix::fcntl::PosixFadviseAdvice::POSIX_FADV_DONTNEED);
     file.seek(SeekFrom::Start(0))?;
     let found = bundle::hash_part(&part.name, &mut file, part.size)?;
-    ensure!(found == *part, "{} was not written as it should: the disk may be broken", part.name);
+    ensure!(
+        found == *part,
+        "{} failed verification after writing: the disk may be faulty",
+        part.name
+    );
     Ok(())
 }
 

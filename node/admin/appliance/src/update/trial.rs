@@ -91,9 +91,9 @@ impl NetworkBaseline {
     fn regression(self, before: Self) -> Option<&'static str> {
         match () {
             () if before.address && !self.address => {
-                Some("the network gives this machine no address")
+                Some("the network did not assign an IP address")
             }
-            () if before.gateway && !self.gateway => Some("the gateway does not answer any more"),
+            () if before.gateway && !self.gateway => Some("the gateway no longer responds"),
             () => None,
         }
     }
@@ -115,7 +115,9 @@ impl UpdateState {
         let before = self.before.as_ref().filter(|before| before.version == version)?;
         (agreed > before.level).then(|| {
             format!(
-                "{version} would not start: the nodes have agreed on level {agreed} since it was replaced, and it knows level {}. Install a newer release instead",
+                "{version} would not start: the cluster has since moved to feature level \
+                 {agreed}, and that release supports only level {}. Install a newer release \
+                 instead",
                 before.level
             )
         })
@@ -131,7 +133,9 @@ impl UpdateState {
         let kept = pending.to == running;
         let reason = match (kept, pending.reason.as_str()) {
             (true, _) => String::new(),
-            (false, "") => "it did not start, or stopped before it could be judged".to_owned(),
+            (false, "") => {
+                "it did not start, or stopped before its health checks completed".to_owned()
+            }
             (false, reason) => reason.to_owned(),
         };
         self.last = Some(UpdateOutcome { version: pending.to.clone(), kept, reason });
@@ -156,10 +160,10 @@ pub(crate) fn prepare() {
     if state != before
         && let Err(error) = state.save()
     {
-        eprintln!("what became of the update cannot be noted: {error:#}");
+        eprintln!("cannot record the result of the update: {error:#}");
     }
     if let Some(last) = state.last.filter(|last| !last.kept && before.pending.is_some()) {
-        eprintln!("the update to {} was taken back: {}", last.version, last.reason);
+        eprintln!("the update to {} was rolled back: {}", last.version, last.reason);
     }
 }
 
@@ -196,7 +200,7 @@ pub(super) async fn run_trial(data: &Path) -> Result<()> {
         }
     };
     let Some(reason) = problem else { return confirm_release(&boot, &running) };
-    eprintln!("{running} is not good: {reason}");
+    eprintln!("{running} failed its health checks: {reason}");
     let from = match pending.from.is_empty() {
         false => pending.from.clone(),
         // The record of the pending update was lost, so take the previous release from the boot
@@ -220,7 +224,7 @@ fn confirm_release(boot: &BootPartition, running: &str) -> Result<()> {
     let held_back = before.as_ref().is_some_and(|before| before.level < posthouse_cluster::LEVEL);
     UpdateState { pending: None, last: Some(last), before }.save()?;
     let _ = std::fs::remove_file(Path::new(RUNTIME_DIR).join(TRIAL_ENV_FILE));
-    println!("{running} is good and stays");
+    println!("{running} passed its health checks and is confirmed");
     match held_back {
         // Restart the node to lift its feature level limit, which it reads only at startup.
         true => system::run("systemctl", &["--no-block", "try-restart", NODE_UNIT]),
@@ -233,7 +237,7 @@ async fn check_health(data: &Path, baseline: NetworkBaseline) -> Result<()> {
     // The original errors are dropped, because their command-line advice does not help to explain a
     // rollback.
     let layout = DataDirectory::existing(data).ok().context("the node has not started")?;
-    let ports = client::addresses(&layout).ok().context("the node does not serve")?;
+    let ports = client::addresses(&layout).ok().context("the node is not serving")?;
     // Check readiness (all Raft groups have leaders) only on a node that is set up, because the
     // endpoint does not exist before that.
     if node_config(data).is_ok_and(|config| !config.host.is_empty()) {
@@ -241,7 +245,7 @@ async fn check_health(data: &Path, baseline: NetworkBaseline) -> Result<()> {
     }
     let unreachable = tokio::task::spawn_blocking(move || first_unreachable_port(&ports)).await?;
     if let Some(name) = unreachable {
-        anyhow::bail!("the port for {name} does not answer");
+        anyhow::bail!("the port for {name} is not responding");
     }
     let now = tokio::task::spawn_blocking(NetworkBaseline::probe).await?;
     now.regression(baseline).map_or(Ok(()), |problem| Err(anyhow::anyhow!(problem)))
@@ -278,7 +282,7 @@ mod tests {
         }
         for (reason, running, kept, message) in [
             ("", "1", false, "did not start"),
-            ("the gateway does not answer any more", "1", false, "the gateway"),
+            ("the gateway no longer responds", "1", false, "the gateway"),
             ("", "2", true, ""),
         ] {
             let mut state = pending(reason);
@@ -294,7 +298,7 @@ mod tests {
         }
         assert!(
             !UpdateState::default().evaluate_boot("1", Some(true)),
-            "without an update nothing is judged"
+            "without an update nothing is evaluated"
         );
     }
 
