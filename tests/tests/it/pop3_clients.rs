@@ -112,7 +112,7 @@ fn curl_lists_fetches_and_deletes_under_tls_only() -> Result<()> {
         (
             format!("pop3s://localhost:{tls}/1"),
             &["-v", "-X", "DELE", "--list-only"],
-            "< +OK message 1 goes",
+            "< +OK message 1 marked",
         ),
     ] {
         let mut curl = client_command(&node, "curl");

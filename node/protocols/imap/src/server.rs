@@ -122,7 +122,7 @@ async fn handle_connection(
         Ok(permit) => permit,
         Err(refused) => {
             metrics::counter!("posthouse_imap_refused_total").increment(1);
-            tracing::warn!(target: "security", address = %peer.ip(), %refused, "IMAP connection refused");
+            tracing::warn!(target: "security", address = %peer.ip(), %refused, "IMAP connection rejected");
             let tls = (mode == TlsMode::Implicit).then_some(&context.services.tls);
             let response = format!("* BYE [UNAVAILABLE] {refused}\r\n");
             return limiter.reject(stream, tls, &response).await;

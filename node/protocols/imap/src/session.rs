@@ -296,7 +296,7 @@ impl<P: SessionBackend> ImapSession<P> {
                     && self.enabled.condstore
                     && !reports_modseq
                 {
-                    out.writer.untagged(format_args!("OK [{code}] the highest modseq"));
+                    out.writer.untagged(format_args!("OK [{code}] highest modseq"));
                 }
                 if expunges && sync_result.is_ok() && self.enabled.qresync {
                     reply.code = reply.code.or(self.highest_modseq_code());
@@ -328,10 +328,10 @@ impl<P: SessionBackend> ImapSession<P> {
         let authenticated = self.mailbox.is_some();
         match required_state(command) {
             RequiredState::NotAuthenticated if authenticated => {
-                Err(CommandError::bad("already signed on"))
+                Err(CommandError::bad("already logged in"))
             }
             RequiredState::Authenticated | RequiredState::Selected if !authenticated => {
-                Err(CommandError::bad("sign on first"))
+                Err(CommandError::bad("log in first"))
             }
             RequiredState::Selected if self.selected.is_none() => {
                 Err(CommandError::bad("select a mailbox first"))
@@ -365,20 +365,21 @@ impl<P: SessionBackend> ImapSession<P> {
                 Ok(OkResponse::ok())
             }
             Command::Logout => {
-                out.writer.untagged("BYE good bye");
+                out.writer.untagged("BYE logging out");
                 *action = NextAction::Close;
                 Ok(OkResponse::ok())
             }
             Command::StartTls if self.server_info.capabilities.tls => {
-                Err(CommandError::bad("already under TLS"))
+                Err(CommandError::bad("TLS is already active"))
             }
             Command::StartTls => {
                 *action = NextAction::StartTls;
-                Ok(OkResponse::text("begin TLS"))
+                Ok(OkResponse::text("begin TLS negotiation now"))
             }
-            Command::Login { .. } if !self.server_info.capabilities.tls => {
-                Err(CommandError::no(ResponseCode::PrivacyRequired, "begin TLS first"))
-            }
+            Command::Login { .. } if !self.server_info.capabilities.tls => Err(CommandError::no(
+                ResponseCode::PrivacyRequired,
+                "TLS required: use STARTTLS first",
+            )),
             Command::Login { user, password } => {
                 let request = LoginRequest::Password { user, password };
                 *action = NextAction::Login { tag: tag.to_owned(), request };
@@ -393,13 +394,14 @@ impl<P: SessionBackend> ImapSession<P> {
                 *action = NextAction::Idle { tag: tag.to_owned() };
                 Ok(OkResponse::ok())
             }
-            Command::Compress if self.compressed => {
-                Err(CommandError::no(ResponseCode::CompressionActive, "already compressed"))
-            }
+            Command::Compress if self.compressed => Err(CommandError::no(
+                ResponseCode::CompressionActive,
+                "compression is already active",
+            )),
             Command::Compress => {
                 self.compressed = true;
                 *action = NextAction::Compress;
-                Ok(OkResponse::text("compressed from here on"))
+                Ok(OkResponse::text("compression active"))
             }
             Command::Enable(names) => self.enable(&names, out).await,
             Command::Id(client_id) => {
@@ -451,7 +453,7 @@ impl<P: SessionBackend> ImapSession<P> {
             Command::Store { uid, set, store } => self.store(uid, &set, store, out).await,
             Command::Copy { uid, set, mailbox } => self.copy(uid, &set, &mailbox).await,
             Command::Move { uid, set, mailbox } => self.move_to(uid, &set, &mailbox, out).await,
-            _ => Err(CommandError::bad("not now")),
+            _ => Err(CommandError::bad("command not valid in this state")),
         }
     }
 
@@ -486,7 +488,7 @@ impl<P: SessionBackend> ImapSession<P> {
     }
 
     fn own_mailbox(&self) -> Result<MailboxId, CommandError> {
-        self.mailbox.ok_or(CommandError::bad("sign on first"))
+        self.mailbox.ok_or(CommandError::bad("log in first"))
     }
 
     /// Returns the account of the user who logged in.
@@ -537,7 +539,7 @@ impl<P: SessionBackend> ImapSession<P> {
         } else {
             crate::codec::utf7::decode(raw_name)
         };
-        let malformed = "the mailbox name is malformed: in modified UTF-7, & itself is written &-";
+        let malformed = "the mailbox name is not valid modified UTF-7 (write & as &-)";
         let name = name.ok_or(CommandError::no(ResponseCode::Cannot, malformed))?;
         let mut levels: Vec<&str> = name.split('/').filter(|level| !level.is_empty()).collect();
         if let Some(first) = levels.first_mut().filter(|first| first.eq_ignore_ascii_case(INBOX)) {

@@ -176,7 +176,7 @@ impl ManageSieveConnection {
                 }
                 Ok(None) => {}
                 Err(FramingError) => {
-                    self.send("BYE \"this command is too long\"\r\n").await?;
+                    self.send("BYE \"the command is too long\"\r\n").await?;
                     return Err(ClosedError);
                 }
             }
@@ -241,7 +241,7 @@ impl ManageSieveConnection {
         };
         let Some(mechanism) = text(tokens.get(1)).and_then(|name| String::from_utf8(name).ok())
         else {
-            return self.reject("say by which mechanism").await;
+            return self.reject("an authentication mechanism is required").await;
         };
         let (origin, initial) = (self.origin.clone(), text(tokens.get(2)));
         let mut sasl = Base64Driver::new(SASL_PROFILE);
@@ -263,7 +263,7 @@ impl ManageSieveConnection {
                 Base64Step::Aborted(_) => break,
             };
         }
-        self.reject("the sign-on was cancelled").await
+        self.reject("authentication cancelled").await
     }
 
     async fn complete_login(&mut self, identity: Identity, data: &str) -> ConnectionResult<()> {
@@ -274,19 +274,19 @@ impl ManageSieveConnection {
         }
         let session_watch = self.context.auth.watch_session(&identity, &self.origin);
         tracing::info!(target: "security", account = ?identity.account.id.0, address = %self.origin.address,
-            mechanism = ?identity.mechanism, "signed on to ManageSieve");
+            mechanism = ?identity.mechanism, "ManageSieve login succeeded");
         self.authenticated = Some((identity, session_watch));
         self.send(&format!("OK{data}\r\n")).await
     }
 
     async fn handle_script_command(&mut self, tokens: &[Token]) -> ConnectionResult<()> {
         let Some(command) = ScriptCommand::from_tokens(tokens) else {
-            return self.reject("this command is not known here, or has other arguments").await;
+            return self.reject("unknown command or invalid arguments").await;
         };
         let account = self.authenticated.as_ref().map(|(identity, _)| identity.account.clone());
         let owner = match account {
             Some(account) => account.id,
-            None => return self.reject("sign on first").await,
+            None => return self.reject("log in first").await,
         };
         let directory = &self.context.directory;
         if let ScriptCommand::Put(_, text) | ScriptCommand::Check(text) = &command
@@ -296,7 +296,7 @@ impl ManageSieveConnection {
         }
         let result = run(command, owner.0, &scripts(directory, owner.0));
         if result.may_redirect {
-            tracing::info!(target: "security", account = ?owner.0, address = %self.origin.address, "a new mail rule passes mail on");
+            tracing::info!(target: "security", account = ?owner.0, address = %self.origin.address, "new mail rule forwards mail");
         }
         if !result.changes.is_empty() {
             let change_result =

@@ -71,7 +71,7 @@ fn respond_no(code: &str, text: &str) -> CommandResult {
 /// Executes a command for `owner`, whose current scripts are `scripts`.
 pub fn run(command: ScriptCommand, owner: Uuid, scripts: &[StoredScript]) -> CommandResult {
     let find = |name: &str| scripts.iter().find(|script| script.name == name);
-    let unknown = || respond_no("NONEXISTENT", "there is no script of this name");
+    let unknown = || respond_no("NONEXISTENT", "the script does not exist");
     match command {
         ScriptCommand::HaveSpace(name, size) => match check_name_and_quota(&name, size, scripts) {
             Some(refused) => refused,
@@ -107,16 +107,18 @@ pub fn run(command: ScriptCommand, owner: Uuid, scripts: &[StoredScript]) -> Com
         },
         ScriptCommand::Delete(name) => match find(&name) {
             None => unknown(),
-            Some(script) if script.active => respond_no("ACTIVE", "this script is in use"),
+            Some(script) if script.active => {
+                respond_no("ACTIVE", "the active script cannot be deleted")
+            }
             Some(script) => {
                 CommandResult { changes: vec![script.remove(owner)], ..respond("OK\r\n") }
             }
         },
         ScriptCommand::Rename(from, to) => match (find(&from), find(&to)) {
             (None, _) => unknown(),
-            (_, Some(_)) => respond_no("ALREADYEXISTS", "there is a script of this name already"),
+            (_, Some(_)) => respond_no("ALREADYEXISTS", "a script with this name already exists"),
             (Some(_), None) if !StoredScript::is_valid_name(&to) => {
-                respond_no("", "a script cannot have this name")
+                respond_no("", "invalid script name")
             }
             (Some(script), None) => {
                 let renamed = StoredScript { name: to, ..script.clone() };
@@ -147,17 +149,20 @@ fn put_script(name: String, text: String, owner: Uuid, scripts: &[StoredScript])
 /// Returns the error response if the name is invalid or the script would exceed a quota.
 fn check_name_and_quota(name: &str, size: u64, scripts: &[StoredScript]) -> Option<CommandResult> {
     if !StoredScript::is_valid_name(name) {
-        return Some(respond_no("", "a script cannot have this name"));
+        return Some(respond_no("", "invalid script name"));
     }
     if size > MAX_SCRIPT_SIZE as u64 {
         return Some(respond_no(
             "QUOTA/MAXSIZE",
-            &format!("a script has at most {MAX_SCRIPT_SIZE} bytes"),
+            &format!("the script exceeds the limit of {MAX_SCRIPT_SIZE} bytes"),
         ));
     }
     let is_new = scripts.iter().all(|script| script.name != name);
     (is_new && scripts.len() >= MAX_SCRIPTS).then(|| {
-        respond_no("QUOTA/MAXSCRIPTS", &format!("there are {MAX_SCRIPTS} scripts already"))
+        respond_no(
+            "QUOTA/MAXSCRIPTS",
+            &format!("the limit of {MAX_SCRIPTS} scripts has been reached"),
+        )
     })
 }
 

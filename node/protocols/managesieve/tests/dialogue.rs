@@ -132,7 +132,7 @@ async fn client_uploads_and_activates_a_script() {
     let forbid = Appearance { allow, ..Appearance::default() }.set(None);
     directory.change(Actor::System("test".into()), forbid).await.unwrap();
     let response = send_command(&mut stream, "PUTSCRIPT \"mine\" {5+}\r\nkeep;\r\n").await;
-    assert!(response.starts_with("NO") && response.contains("turned mail rules off"), "{response}");
+    assert!(response.starts_with("NO") && response.contains("disabled mail rules"), "{response}");
     assert_eq!(send_command(&mut stream, "LOGOUT\r\n").await, "OK\r\n");
     let anna = directory.user_by_login("anna").unwrap().id.0;
     assert_eq!(active_script(&directory, anna).unwrap().text, "discard;");

@@ -110,7 +110,7 @@ async fn handle_connection(
         Ok(permit) => permit,
         Err(refused) => {
             metrics::counter!("posthouse_pop3_refused_total").increment(1);
-            tracing::warn!(target: "security", address = %peer.ip(), %refused, "POP3 connection refused");
+            tracing::warn!(target: "security", address = %peer.ip(), %refused, "POP3 connection rejected");
             let tls = (mode == TlsMode::Implicit).then_some(&context.services.tls);
             return limiter.reject(stream, tls, &format!("-ERR [SYS/TEMP] {refused}\r\n")).await;
         }

@@ -128,23 +128,23 @@ impl<P: SessionBackend> Pop3Session<P> {
     ) -> Result<NextAction, CommandError> {
         let tls = self.capabilities.tls;
         match command {
-            Command::Stls if tls => Err(CommandError::new("already under TLS")),
+            Command::Stls if tls => Err(CommandError::new("TLS is already active")),
             Command::Stls => {
                 self.user = None;
-                out.writer.ok("begin TLS");
+                out.writer.ok("begin TLS negotiation now");
                 Ok(NextAction::StartTls)
             }
             Command::User(_) | Command::Pass(_) if !tls => {
-                Err(CommandError::new("begin TLS first"))
+                Err(CommandError::new("TLS required: use STLS first"))
             }
             Command::User(name) => {
                 self.user = Some(name);
-                out.writer.ok("and the password");
+                out.writer.ok("send PASS");
                 Ok(NextAction::ReadCommand)
             }
             Command::Pass(password) => match self.user.take() {
                 Some(user) => Ok(NextAction::Login(LoginRequest::Password { user, password })),
-                None => Err(CommandError::new("USER comes first")),
+                None => Err(CommandError::new("send USER first")),
             },
             Command::Auth { mechanism: Some(mechanism), initial } => {
                 self.user = None;
@@ -159,10 +159,10 @@ impl<P: SessionBackend> Pop3Session<P> {
                 Ok(NextAction::ReadCommand)
             }
             Command::Utf8 => {
-                out.writer.ok("UTF-8 it is");
+                out.writer.ok("UTF-8 enabled");
                 Ok(NextAction::ReadCommand)
             }
-            _ => Err(CommandError::new("sign on first")),
+            _ => Err(CommandError::new("log in first")),
         }
     }
 
@@ -172,7 +172,7 @@ impl<P: SessionBackend> Pop3Session<P> {
         command: Command,
         out: &mut ResponseOutput<W>,
     ) -> Result<NextAction, CommandError> {
-        let maildrop = self.maildrop.as_mut().ok_or(CommandError::new("sign on first"))?;
+        let maildrop = self.maildrop.as_mut().ok_or(CommandError::new("log in first"))?;
         match command {
             Command::Stat => {
                 let (count, size) = maildrop.total();
@@ -194,15 +194,15 @@ impl<P: SessionBackend> Pop3Session<P> {
             Command::Top(number, lines) => self.retrieve(number, Some(lines), out).await?,
             Command::Dele(number) => {
                 maildrop.mark_deleted(number)?;
-                out.writer.ok(format_args!("message {number} goes with QUIT"));
+                out.writer.ok(format_args!("message {number} marked for deletion"));
             }
             Command::Rset => {
                 maildrop.reset();
                 let (count, size) = maildrop.total();
                 out.writer.ok(format_args!("{count} messages ({size} octets)"));
             }
-            Command::Noop => out.writer.ok("nothing done"),
-            _ => return Err(CommandError::new("not after sign-on")),
+            Command::Noop => out.writer.ok("NOOP completed"),
+            _ => return Err(CommandError::new("command not valid after login")),
         }
         Ok(NextAction::ReadCommand)
     }
@@ -214,13 +214,12 @@ impl<P: SessionBackend> Pop3Session<P> {
         lines: Option<u32>,
         out: &mut ResponseOutput<W>,
     ) -> Result<(), CommandError> {
-        let maildrop = self.maildrop.as_mut().ok_or(CommandError::new("sign on first"))?;
+        let maildrop = self.maildrop.as_mut().ok_or(CommandError::new("log in first"))?;
         let message = *maildrop.message(number)?;
         let permit = self.backend.reserve_memory(message.size).await;
-        let mut permit = Some(
-            permit
-                .ok_or(CommandError::temporary("too many messages are being read at the moment"))?,
-        );
+        let mut permit = Some(permit.ok_or(CommandError::temporary(
+            "too many messages are being downloaded; try again later",
+        ))?);
         let mut content = maildrop.body(&self.backend, message).await?;
         if let Some(lines) = lines {
             content.truncate(top(&content, lines).len());
@@ -245,8 +244,8 @@ impl<P: SessionBackend> Pop3Session<P> {
             None => Ok(0),
         };
         match removed {
-            Ok(0) => out.writer.ok("good bye"),
-            Ok(count) => out.writer.ok(format_args!("{count} messages deleted, good bye")),
+            Ok(0) => out.writer.ok("logging out"),
+            Ok(count) => out.writer.ok(format_args!("{count} messages deleted, logging out")),
             Err(error) => {
                 let _ = error.write_response(&mut out.writer);
             }

@@ -49,7 +49,7 @@ impl AclRights {
                 {
                     letters.push(letter);
                 }
-                None => return syntax_error("rights are letters of lrswipkxteacd"),
+                None => return syntax_error("invalid right; valid rights are lrswipkxteacd"),
             }
         }
         Ok(Self { sign, letters })

@@ -18,7 +18,7 @@ pub enum ParseError {
     #[error("unknown charset")]
     BadCharset,
     /// CREATE with a special-use attribute that this server does not support (RFC 6154 §3).
-    #[error("a folder can be for one of \\Drafts, \\Sent, \\Trash, \\Junk or \\Archive")]
+    #[error("the special use must be one of \\Drafts, \\Sent, \\Trash, \\Junk or \\Archive")]
     UseAttr,
     /// The command name is not one that this server implements.
     #[error("unknown command")]
@@ -95,7 +95,7 @@ impl<'a> Cursor<'a> {
         if self.is_at_end() {
             Ok(())
         } else {
-            self.unexpected_token("more than the command takes (names with spaces need quotes)")
+            self.unexpected_token("too many arguments (quote names that contain spaces)")
         }
     }
 
@@ -156,7 +156,7 @@ impl<'a> Cursor<'a> {
     pub(super) fn atom(&mut self) -> Result<String> {
         let atom = self.take_while(is_atom_char);
         if atom.is_empty() {
-            return self.unexpected_token("a word without special characters is expected");
+            return self.unexpected_token("an atom is expected");
         }
         Ok(String::from_utf8_lossy(atom).into_owned())
     }
@@ -214,7 +214,7 @@ impl<'a> Cursor<'a> {
         loop {
             let (first, rest) = match self.text.split_first() {
                 Some(split) => split,
-                None => return syntax_error("a quoted string does not end"),
+                None => return syntax_error("unterminated quoted string"),
             };
             self.text = rest;
             match first {
@@ -227,7 +227,7 @@ impl<'a> Cursor<'a> {
                     _ => return syntax_error("only \" and \\ can be escaped"),
                 },
                 0 | b'\r' | b'\n' => {
-                    return syntax_error("a quoted string has a control character");
+                    return syntax_error("a quoted string contains a control character");
                 }
                 byte => value.push(*byte),
             }
@@ -359,7 +359,7 @@ impl<'a> Cursor<'a> {
                 Ok(SeqNumber::Last)
             }
             Some(b'0'..=b'9') => self.nz_number().map(SeqNumber::Number),
-            _ => self.unexpected_token("message numbers are expected"),
+            _ => self.unexpected_token("a sequence set is expected"),
         }
     }
 
@@ -396,6 +396,6 @@ impl<'a> Cursor<'a> {
 fn text(bytes: Vec<u8>) -> Result<String> {
     match String::from_utf8(bytes) {
         Ok(text) if !text.contains('\0') => Ok(text),
-        _ => syntax_error("a string is not UTF-8 or has a NUL"),
+        _ => syntax_error("a string is not valid UTF-8 or contains NUL"),
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn fetch(c: &mut Cursor<'_>) -> Result<FetchArgs> {
         }
     }
     if fetch.vanished && fetch.changed_since.is_none() {
-        return syntax_error("VANISHED needs CHANGEDSINCE");
+        return syntax_error("VANISHED requires CHANGEDSINCE");
     }
     Ok(fetch)
 }
@@ -98,7 +98,7 @@ fn part(c: &mut Cursor<'_>) -> Result<(Vec<u32>, bool)> {
     while c.peek().is_some_and(|b| b.is_ascii_digit()) {
         numbers.push(c.nz_number()?);
         if numbers.len() > limits::MAX_PART_DEPTH {
-            return syntax_error("the part number is too deep");
+            return syntax_error("the part number is nested too deeply");
         }
         if !c.consume(b'.') {
             return Ok((numbers, false));
@@ -144,7 +144,7 @@ fn section(c: &mut Cursor<'_>) -> Result<Section> {
 fn fields(c: &mut Cursor<'_>) -> Result<Vec<String>> {
     c.consume(b' ');
     let names = c.list(Cursor::astring)?;
-    if names.is_empty() { syntax_error("HEADER.FIELDS needs a field") } else { Ok(names) }
+    if names.is_empty() { syntax_error("HEADER.FIELDS requires a field name") } else { Ok(names) }
 }
 
 fn partial(c: &mut Cursor<'_>) -> Result<Option<PartialRange>> {

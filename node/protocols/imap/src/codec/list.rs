@@ -36,7 +36,7 @@ pub(super) fn list(c: &mut Cursor<'_>) -> Result<ListArgs> {
             }
         }
         if list.recursive_match && !list.only_subscribed {
-            return syntax_error("RECURSIVEMATCH needs SUBSCRIBED");
+            return syntax_error("RECURSIVEMATCH requires SUBSCRIBED");
         }
         c.space()?;
     }
@@ -96,5 +96,5 @@ pub(super) fn status_items(c: &mut Cursor<'_>) -> Result<Vec<StatusItem>> {
     // Each item is returned once, even if the client repeats it.
     items.sort_by_key(|item| *item as u8);
     items.dedup();
-    if items.is_empty() { syntax_error("STATUS needs an item") } else { Ok(items) }
+    if items.is_empty() { syntax_error("STATUS requires at least one item") } else { Ok(items) }
 }

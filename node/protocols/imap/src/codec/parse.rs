@@ -87,7 +87,7 @@ fn with_arguments(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
         "ID" => id(c),
         "COMPRESS" => match c.word()?.as_str() {
             "DEFLATE" => Ok(Command::Compress),
-            _ => syntax_error("only DEFLATE is known"),
+            _ => syntax_error("only DEFLATE is supported"),
         },
         "SELECT" => select(c, false),
         "EXAMINE" => select(c, true),
@@ -146,7 +146,7 @@ fn message_command(name: &str, uid: bool, c: &mut Cursor<'_>) -> Result<Command>
 fn authenticate(c: &mut Cursor<'_>) -> Result<Command> {
     let mechanism = c.atom()?;
     if mechanism.len() > limits::MAX_TAG {
-        return syntax_error("no such mechanism");
+        return syntax_error("unsupported authentication mechanism");
     }
     let initial = if c.is_at_end() {
         None
@@ -209,7 +209,7 @@ fn select_parameter(c: &mut Cursor<'_>) -> Result<Option<QresyncArgs>> {
         _ => return syntax_error("unknown SELECT parameter"),
     }
     c.space()?;
-    c.expect(b'(', "QRESYNC needs a list")?;
+    c.expect(b'(', "QRESYNC requires a parameter list")?;
     let uid_validity = c.nz_number()?;
     c.space()?;
     let modseq = c.number64()?;

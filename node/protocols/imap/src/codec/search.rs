@@ -215,7 +215,7 @@ fn header(c: &mut Cursor<'_>, name: &str) -> Result<SearchKey> {
 
 fn day(c: &mut Cursor<'_>) -> Result<Timestamp> {
     c.space()?;
-    date::parse_date(&c.astring()?).ok_or(ParseError::Syntax("no such date"))
+    date::parse_date(&c.astring()?).ok_or(ParseError::Syntax("invalid date"))
 }
 
 fn flag_key(name: &str) -> Option<SearchKey> {

@@ -215,25 +215,22 @@ fn parse_errors_name_the_offending_token() {
         ("SELECT", "SELECT: a mailbox name is expected at the end"),
         ("FETCH 1 FLAGZ", "FETCH: unknown FETCH item at \"FLAGZ\""),
         ("FETCH 1 (UID FLAGZ)", "FETCH: unknown FETCH item at \"FLAGZ\""),
-        ("FETCH all FLAGS", "FETCH: message numbers are expected at \"all\""),
+        ("FETCH all FLAGS", "FETCH: a sequence set is expected at \"all\""),
         ("UID FETCH 0 FLAGS", "UID: 0 is not allowed here at \"0\""),
         ("STATUS INBOX (MESSAGES SHOES)", "STATUS: unknown STATUS item at \"SHOES\""),
         ("STATUS INBOX", "STATUS: a space is expected at the end"),
         (
             "RENAME Sent Items Sent",
-            "RENAME: more than the command takes (names with spaces need quotes) at \"Sent\"",
+            "RENAME: too many arguments (quote names that contain spaces) at \"Sent\"",
         ),
-        (
-            "NOOP now",
-            "NOOP: more than the command takes (names with spaces need quotes) at \"now\"",
-        ),
+        ("NOOP now", "NOOP: too many arguments (quote names that contain spaces) at \"now\""),
         (
             "APPEND x \"1-Foo-2026\" {1+}\r\nx",
             "APPEND: a date like 24-Dec-2026 09:30:00 +0100 is expected at \"\"1-Foo-2026\"\"",
         ),
         // Errors must not quote anything that could be a password.
-        ("LOGIN ada \"secret", "a quoted string does not end"),
-        ("LOGIN ada secret other", "more than the command takes (names with spaces need quotes)"),
+        ("LOGIN ada \"secret", "unterminated quoted string"),
+        ("LOGIN ada secret other", "too many arguments (quote names that contain spaces)"),
     ] {
         let bad = parse_one(format!("a {sent}\r\n").as_bytes()).unwrap_err();
         assert_eq!(bad.text, expected, "{sent}");

@@ -163,7 +163,7 @@ impl ImapConnection {
     }
 
     fn send_continuation(&mut self) {
-        self.out.writer.text("+ go on\r\n");
+        self.out.writer.text("+ ready for literal data\r\n");
     }
 
     async fn reserve_memory(&mut self, bytes: usize) -> bool {
@@ -185,13 +185,13 @@ impl ImapConnection {
     fn reject_command(&mut self, tag: Option<String>, error: FrameError, close: bool) -> bool {
         metrics::counter!("posthouse_imap_refused_commands_total").increment(1);
         let address = self.origin.address;
-        tracing::info!(target: "security", %address, refusal = ?error, "IMAP command refused");
+        tracing::info!(target: "security", %address, refusal = ?error, "IMAP command rejected");
         let (kind, code, text) = match error {
             FrameError::LineTooLong => ("BAD", None, "the command line is too long"),
             FrameError::TooManyLiterals => ("BAD", None, "too many literals"),
             FrameError::TooBig => ("NO", Some(ResponseCode::TooBig), "the literal is too large"),
             FrameError::PrivacyRequired => {
-                ("NO", Some(ResponseCode::PrivacyRequired), "begin TLS first")
+                ("NO", Some(ResponseCode::PrivacyRequired), "TLS required: use STARTTLS first")
             }
         };
         if let Some(tag) = tag {
@@ -242,7 +242,7 @@ impl ImapConnection {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {
-                    self.out.writer.untagged("BYE the server is going down");
+                    self.out.writer.untagged("BYE server shutting down");
                     return Ok(false);
                 }
                 reason = session_ended => {
@@ -258,7 +258,7 @@ impl ImapConnection {
                     continue;
                 }
                 () = tokio::time::sleep_until(deadline) => {
-                    self.out.writer.untagged("BYE you were silent for too long");
+                    self.out.writer.untagged("BYE disconnected for inactivity");
                     return Ok(false);
                 }
             }
@@ -331,7 +331,7 @@ impl ImapConnection {
         };
         self.out.writer.status(tag, kind, code, &invalid.text);
         if self.bad_commands >= limits::MAX_BAD_COMMANDS {
-            self.out.writer.untagged("BYE too many bad commands");
+            self.out.writer.untagged("BYE too many invalid commands");
             return false;
         }
         true
@@ -342,7 +342,7 @@ impl ImapConnection {
             // Input after STARTTLS closes the connection, because a man in the middle may have
             // injected these plaintext commands (RFC 9051 §6.2.1).
             let address = self.origin.address;
-            tracing::warn!(target: "security", %address, "IMAP commands sent before TLS began");
+            tracing::warn!(target: "security", %address, "IMAP commands pipelined after STARTTLS");
             drop(self.out.writer.take());
             return Err(ClosedError);
         }
@@ -356,7 +356,7 @@ impl ImapConnection {
 
     async fn start_compression(&mut self) -> Result<bool, ClosedError> {
         if self.framer.has_pending_input() {
-            self.out.writer.untagged("BYE commands before compression began");
+            self.out.writer.untagged("BYE commands pipelined after COMPRESS");
             return Ok(false);
         }
         self.out.flush().await?;

@@ -113,10 +113,10 @@ impl ImapConnection {
         }
         self.refresh_capabilities();
         tracing::info!(target: "security", account = ?mailbox.0, address = %self.origin.address,
-            mechanism = ?identity.mechanism, "signed on to IMAP");
+            mechanism = ?identity.mechanism, "IMAP login succeeded");
         let capabilities = self.session.capabilities().text();
         let code = format!("CAPABILITY {capabilities}");
-        self.out.writer.status(tag, "OK", Some(&code), "signed on");
+        self.out.writer.status(tag, "OK", Some(&code), "logged in");
         Ok(true)
     }
 
@@ -131,7 +131,10 @@ impl ImapConnection {
             _ => CommandError::unexpected_response(),
         };
         if identity.account.user().is_none() {
-            return Err(CommandError::no(ResponseCode::Unavailable, "there is no mailbox"));
+            return Err(CommandError::no(
+                ResponseCode::Unavailable,
+                "the mailbox is not available",
+            ));
         }
         let port = self.session.backend();
         match port.call(Request::Quota { mailbox }).await? {
@@ -162,7 +165,7 @@ impl ImapConnection {
     fn count_failure(&mut self) -> bool {
         self.failed_logins += 1;
         if self.failed_logins >= limits::MAX_FAILED_LOGINS {
-            self.out.writer.untagged("BYE too many failed sign-ons");
+            self.out.writer.untagged("BYE too many failed logins");
             return false;
         }
         true

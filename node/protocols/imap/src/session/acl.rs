@@ -18,7 +18,7 @@ impl<P: SessionBackend> ImapSession<P> {
         let directory = self.backend.directory().filter(|all| all.supports_level(Share::LEVEL));
         directory.ok_or(CommandError::no(
             ResponseCode::Cannot,
-            "folders are shared once all nodes are updated",
+            "folder sharing is not available until all nodes are updated",
         ))
     }
 
@@ -101,7 +101,10 @@ impl<P: SessionBackend> ImapSession<P> {
             return Ok(id);
         }
         if identifier.starts_with('-') {
-            return Err(CommandError::no(ResponseCode::Cannot, "there are no negative rights"));
+            return Err(CommandError::no(
+                ResponseCode::Cannot,
+                "negative rights are not supported",
+            ));
         }
         let directory = self.directory()?;
         let viewer = directory
@@ -122,7 +125,10 @@ impl<P: SessionBackend> ImapSession<P> {
         if identifier == owner {
             return match rights.apply_to(Some(ShareAccess::Own)) {
                 Some(ShareAccess::Own) => Ok(OkResponse::ok()),
-                _ => Err(CommandError::no(ResponseCode::Cannot, "the owner keeps all rights")),
+                _ => Err(CommandError::no(
+                    ResponseCode::Cannot,
+                    "the owner's rights cannot be changed",
+                )),
             };
         }
         let shares = self.directory()?.folder_shares(owner, folder);
@@ -130,13 +136,14 @@ impl<P: SessionBackend> ImapSession<P> {
             shares.iter().find(|share| share.grantee == identifier).map(|share| share.access);
         let after = rights.apply_to(before);
         if after.is_none() && rights.grants_any() {
-            let text = "rights come in levels: lr reads, lrswite changes, lrswitekxa manages";
+            let text =
+                "rights are granted in levels: lr (read), lrswite (edit), lrswitekxa (manage)";
             return Err(CommandError::no(ResponseCode::Cannot, text));
         }
         if before.is_none() && after.is_some() && shares.len() >= Share::MAX {
             return Err(CommandError::no(
                 ResponseCode::Limit,
-                "it is shared with too many: use a group",
+                "the folder is shared with too many users: share it with a group",
             ));
         }
         if after != before {
@@ -169,7 +176,7 @@ impl<P: SessionBackend> ImapSession<P> {
     ) -> Result<OkResponse, CommandError> {
         match self.grant_initial_rights(location, names, parent).await {
             Err(CommandError::No(_, reason)) => {
-                Ok(OkResponse::text(&format!("done, but not shared: {reason}")))
+                Ok(OkResponse::text(&format!("completed, but the folder was not shared: {reason}")))
             }
             done => done.map(|()| OkResponse::ok()),
         }

@@ -33,7 +33,7 @@ impl<P: SessionBackend> ImapSession<P> {
             let (changed, vanished, modseq) = match self.backend.call(request).await? {
                 Response::Changes { changed, vanished, modseq } => (changed, vanished, modseq),
                 Response::Refused(_) => {
-                    return Err(CommandError::Bye("the selected mailbox is gone"));
+                    return Err(CommandError::Bye("the selected mailbox no longer exists"));
                 }
                 _ => return Err(CommandError::unexpected_response()),
             };

@@ -98,7 +98,7 @@ impl<P: SessionBackend> ImapSession<P> {
     ) -> Result<OkResponse, CommandError> {
         let vanished = fetch.vanished;
         if vanished && !(self.enabled.qresync && uid) {
-            return Err(CommandError::bad("VANISHED needs UID FETCH and QRESYNC"));
+            return Err(CommandError::bad("VANISHED requires UID FETCH and QRESYNC"));
         }
         let requests_modseq =
             fetch.changed_since.is_some() || fetch.items.contains(&FetchItem::ModSeq);
@@ -216,7 +216,7 @@ impl<P: SessionBackend> ImapSession<P> {
             // A failure to set \Seen is only logged, so that messages remain readable when the disk
             // is full or the store has no quorum.
             Err(CommandError::No(_, reason)) => {
-                tracing::warn!(target: "warning", cause = %reason, "a message that is being read cannot be marked as read");
+                tracing::warn!(target: "warning", cause = %reason, "cannot set the Seen flag on a fetched message");
                 return Ok(RangeSet::default());
             }
             Err(error) => return Err(error),

@@ -15,7 +15,7 @@ pub(super) fn parse(names: &[String]) -> Result<Flags, CommandError> {
             None if name.starts_with('\\') => {
                 let known = ResponseWriter::all_system_flags();
                 return Err(CommandError::Bad(
-                    format!("there is no flag {name}, only {known}").into(),
+                    format!("unknown system flag {name}; valid flags are {known}").into(),
                 ));
             }
             None if !flags.keywords.iter().any(|known| known.eq_ignore_ascii_case(name)) => {
@@ -46,9 +46,9 @@ impl<P: SessionBackend> ImapSession<P> {
         let w = &mut out.writer;
         w.untagged(format_args!("FLAGS ({flags})"));
         if view.read_only {
-            w.untagged("OK [PERMANENTFLAGS ()] nothing can be changed");
+            w.untagged("OK [PERMANENTFLAGS ()] read-only mailbox");
         } else {
-            w.untagged(format_args!("OK [PERMANENTFLAGS ({flags} \\*)] flags can be changed"));
+            w.untagged(format_args!("OK [PERMANENTFLAGS ({flags} \\*)] flags permitted"));
         }
         Ok(())
     }

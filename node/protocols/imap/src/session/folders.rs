@@ -32,7 +32,7 @@ impl<P: SessionBackend> ImapSession<P> {
             Response::Refused(Refusal::FolderInUse) if folder.purpose != FolderUse::Inbox => {
                 return Err(CommandError::no(
                     ResponseCode::HasChildren,
-                    "there are mailboxes below it",
+                    "the mailbox has children",
                 ));
             }
             Response::Refused(refusal) => return Err(refusal.into()),
@@ -56,11 +56,15 @@ impl<P: SessionBackend> ImapSession<P> {
         self.require_own_on_descendants(&source).await?;
         let (from, to) = (source.location, self.locate_for_create(to).await?);
         if from.mailbox != to.mailbox {
-            let text = "a folder stays with its owner: make a new one and move the messages";
+            let text =
+                "cannot move a folder to another owner: create a new folder and move the messages";
             return Err(CommandError::no(ResponseCode::Cannot, text));
         }
         if !from.is_own() && from.name.eq_ignore_ascii_case(INBOX) {
-            return Err(CommandError::no(ResponseCode::NoPerm, "only its owner renames an INBOX"));
+            return Err(CommandError::no(
+                ResponseCode::NoPerm,
+                "only the owner can rename an INBOX",
+            ));
         }
         let entry = ActivityLogAction::FolderRenamed { from: &from.name, to: &to.name }.entry();
         let mailbox = from.mailbox;

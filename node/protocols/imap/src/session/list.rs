@@ -84,7 +84,7 @@ fn check_list_cost(patterns: &[Vec<char>], folders: &[Folder]) -> Result<(), Com
     if names.saturating_mul(chars) > limits::MAX_LIST_COST {
         return Err(CommandError::no(
             ResponseCode::Limit,
-            "the patterns are too long for so many mailboxes",
+            "the patterns are too long for this number of mailboxes",
         ));
     }
     Ok(())

@@ -103,7 +103,7 @@ impl OpenFolder {
 fn permission_denied() -> CommandError {
     CommandError::no(
         ResponseCode::NoPerm,
-        "you may not do that here: ask whoever manages the folder",
+        "permission denied: ask the folder's owner or manager for access",
     )
 }
 

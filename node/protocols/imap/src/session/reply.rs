@@ -62,7 +62,7 @@ impl CommandError {
 
     /// Logs and returns the error for a store response that does not match the request.
     pub(crate) fn unexpected_response() -> Self {
-        tracing::error!(target: "error", "the store gave an answer that does not fit the question");
+        tracing::error!(target: "error", "unexpected response from the store");
         Self::no(ResponseCode::ServerBug, "internal error")
     }
 
@@ -114,12 +114,12 @@ impl From<Refusal> for CommandError {
 
 impl From<StoreError> for CommandError {
     fn from(error: StoreError) -> Self {
-        tracing::error!(target: "error", %error, "the store did not answer");
+        tracing::error!(target: "error", %error, "store request failed");
         match error {
             StoreError::Unavailable(text) | StoreError::Unreachable(text) => {
                 Self::No(Some(ResponseCode::Unavailable), format!("{text}; try again later"))
             }
-            StoreError::Storage(_) => Self::no(ResponseCode::Unavailable, "storage failed"),
+            StoreError::Storage(_) => Self::no(ResponseCode::Unavailable, "storage error"),
             StoreError::Damaged(_) => Self::no(ResponseCode::Corruption, "stored data is damaged"),
         }
     }

@@ -17,7 +17,7 @@ impl<P: SessionBackend> ImapSession<P> {
     ) -> Result<OkResponse, CommandError> {
         // Even a failed SELECT closes the selected mailbox (RFC 9051 §6.3.2).
         if self.selected.take().is_some() {
-            out.writer.untagged("OK [CLOSED] the mailbox that was selected is closed");
+            out.writer.untagged("OK [CLOSED] previous mailbox closed");
         }
         if select.qresync.is_some() && !self.enabled.qresync {
             return Err(CommandError::bad("enable QRESYNC first"));
@@ -39,10 +39,10 @@ impl<P: SessionBackend> ImapSession<P> {
         if !self.enabled.rev2 {
             w.untagged("0 RECENT");
         }
-        w.untagged(format_args!("OK [UIDVALIDITY {}] uids are valid", folder.uid_validity));
-        w.untagged(format_args!("OK [UIDNEXT {}] the next uid", folder.uid_next));
+        w.untagged(format_args!("OK [UIDVALIDITY {}] UIDs valid", folder.uid_validity));
+        w.untagged(format_args!("OK [UIDNEXT {}] predicted next UID", folder.uid_next));
         let modseq = folder.highest_modseq.max(1);
-        w.untagged(format_args!("OK [HIGHESTMODSEQ {modseq}] the highest modseq"));
+        w.untagged(format_args!("OK [HIGHESTMODSEQ {modseq}] highest modseq"));
         if self.enabled.rev2 {
             w.text("* LIST () \"/\" ");
             w.mailbox(&folder.name);

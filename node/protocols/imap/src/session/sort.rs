@@ -60,7 +60,7 @@ impl<P: SessionBackend> ImapSession<P> {
             true => Ok(()),
             false => Err(CommandError::no(
                 ResponseCode::Unavailable,
-                "not before all nodes have this release",
+                "not available until all nodes are updated",
             )),
         }
     }

@@ -30,7 +30,7 @@ impl<P: SessionBackend> ImapSession<P> {
             let view = self.view()?;
             view.dirty = true;
             if !view.init_seq_map(uids.into(), &vanished) {
-                tracing::error!(target: "error", folder = ?folder, "counters and uids do not agree");
+                tracing::error!(target: "error", folder = ?folder, "the folder counters do not match the UID list");
                 return Err(CommandError::Bye("the mailbox has changed too much, select it again"));
             }
         }

@@ -164,7 +164,7 @@ async fn clients_that_are_too_slow_are_disconnected() {
         }
         tokio::time::sleep(short / 10).await;
     }
-    assert!(slow_client.read_to_end().await.contains("* BYE you were silent for too long"));
+    assert!(slow_client.read_to_end().await.contains("* BYE disconnected for inactivity"));
     let stalled = TcpStream::connect(server.tls).await.unwrap();
     wait_until_disconnected(&server).await;
     assert!(started.elapsed() < Duration::from_secs(8), "{:?}", started.elapsed());
@@ -258,5 +258,5 @@ async fn repeated_login_failures_and_shutdown_send_bye() {
     assert!(c.read_to_end().await.contains("* BYE"));
     let mut c = server.connect().await;
     server.stop.cancel();
-    assert!(c.read_to_end().await.contains("* BYE the server is going down"));
+    assert!(c.read_to_end().await.contains("* BYE server shutting down"));
 }

@@ -64,14 +64,13 @@ pub enum ParseError {
     Arguments(&'static str),
 }
 
-const EXPECTED_NO_ARGUMENTS: ParseError = ParseError::Arguments("this command has no arguments");
-const EXPECTED_MESSAGE_NUMBER: ParseError =
-    ParseError::Arguments("the number of a message is expected");
+const EXPECTED_NO_ARGUMENTS: ParseError = ParseError::Arguments("this command takes no arguments");
+const EXPECTED_MESSAGE_NUMBER: ParseError = ParseError::Arguments("a message number is expected");
 const EXPECTED_MESSAGE_AND_LINES: ParseError =
-    ParseError::Arguments("the number of a message and a number of lines are expected");
-const EXPECTED_NAME: ParseError = ParseError::Arguments("a name is expected");
+    ParseError::Arguments("a message number and a line count are expected");
+const EXPECTED_NAME: ParseError = ParseError::Arguments("a user name is expected");
 const EXPECTED_MECHANISM: ParseError =
-    ParseError::Arguments("a mechanism and perhaps an initial response are expected");
+    ParseError::Arguments("a mechanism and an optional initial response are expected");
 
 /// Parses a command line without its line ending.
 pub fn parse(line: &[u8]) -> Result<Command, ParseError> {

@@ -43,8 +43,8 @@ impl AuthenticatedState {
             return Some((ResponseCode::SysPerm, reason.client_message()));
         }
         if self.lock.is_lost() {
-            tracing::info!(target: "operation", ?account, "POP3 session ended: another one has the mailbox");
-            return Some((ResponseCode::InUse, "another session has the mailbox"));
+            tracing::info!(target: "operation", ?account, "POP3 session ended: the mailbox is locked by another session");
+            return Some((ResponseCode::InUse, "the mailbox is locked by another POP3 session"));
         }
         None
     }
@@ -243,7 +243,7 @@ impl Pop3Connection {
             // Input that was pipelined after STLS may have been injected by a man in the middle, so
             // the connection is closed (RFC 2595 §4).
             let address = self.origin.address;
-            tracing::warn!(target: "security", %address, "POP3 commands sent before TLS began");
+            tracing::warn!(target: "security", %address, "POP3 commands pipelined after STLS");
             drop(self.out.writer.take());
             return Err(ClosedError);
         }

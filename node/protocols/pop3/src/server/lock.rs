@@ -157,7 +157,7 @@ impl LockState {
     }
 
     fn warn_local_only(&self, error: &ChangeError) {
-        tracing::warn!(target: "warning", mailbox = ?self.mailbox.0, %error, "a POP3 session has its mailbox to itself on this node only");
+        tracing::warn!(target: "warning", mailbox = ?self.mailbox.0, %error, "cannot take the cluster-wide POP3 lock; locking the mailbox on this node only");
     }
 
     async fn put(&self, only_new: bool) -> Result<(), ChangeError> {
@@ -187,7 +187,7 @@ impl LockState {
         if !self.is_lost.load(Ordering::SeqCst) {
             let now = self.locks.env.clock.now();
             if let Err(error) = self.write_entry(None, now, false).await {
-                tracing::debug!(target: "debug", %error, "a POP3 lock will expire");
+                tracing::debug!(target: "debug", %error, "cannot release a POP3 lock; it will expire");
             }
         }
         self.locks.held.lock().remove(&self.mailbox);
@@ -217,7 +217,7 @@ async fn renew(state: Arc<LockState>, cancel: CancellationToken) {
             return;
         }
         if let Err(error) = state.put(false).await {
-            tracing::debug!(target: "debug", %error, "a POP3 lock was not renewed");
+            tracing::debug!(target: "debug", %error, "cannot renew a POP3 lock");
         }
     }
 }

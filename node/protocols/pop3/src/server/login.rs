@@ -91,7 +91,9 @@ impl Pop3Connection {
         }
         let view = MailboxView::for_owner(identity.account.clone());
         let Ok(lock) = self.context.locks.acquire(view.mailbox()).await else {
-            self.out.writer.err(Some(ResponseCode::InUse), "another session has the mailbox");
+            self.out
+                .writer
+                .err(Some(ResponseCode::InUse), "the mailbox is locked by another POP3 session");
             return Ok(true);
         };
         if let Err(error) = self.session.open(&view, &mut self.out).await {
@@ -111,7 +113,7 @@ impl Pop3Connection {
             self.origin.address,
         ));
         tracing::info!(target: "security", account = ?account.0, address = %self.origin.address,
-            mechanism = ?identity.mechanism, "signed on to POP3");
+            mechanism = ?identity.mechanism, "POP3 login succeeded");
         Ok(true)
     }
 

@@ -24,7 +24,7 @@ impl CommandError {
 
     /// Logs and returns the error for a store response that does not match the request.
     pub(crate) fn unexpected_response() -> Self {
-        tracing::error!(target: "error", "the store gave an answer that does not fit the question");
+        tracing::error!(target: "error", "unexpected response from the store");
         Self::Refused(Some(ResponseCode::SysPerm), "internal error".into())
     }
 
@@ -47,7 +47,7 @@ impl From<ClosedError> for CommandError {
 impl From<Refusal> for CommandError {
     fn from(refusal: Refusal) -> Self {
         let code = match &refusal {
-            Refusal::NotFound => return Self::new("the message is gone"),
+            Refusal::NotFound => return Self::new("the message no longer exists"),
             Refusal::Limit(_)
             | Refusal::NoSuchFolder
             | Refusal::NoSuchMailbox(_)
@@ -69,13 +69,13 @@ impl From<Refusal> for CommandError {
 
 impl From<StoreError> for CommandError {
     fn from(error: StoreError) -> Self {
-        tracing::error!(target: "error", %error, "the store did not answer");
+        tracing::error!(target: "error", %error, "store request failed");
         match error {
             StoreError::Unavailable(text) | StoreError::Unreachable(text) => Self::Refused(
                 Some(ResponseCode::SysTemp),
                 format!("{text}; try again later").into(),
             ),
-            StoreError::Storage(_) => Self::temporary("storage failed"),
+            StoreError::Storage(_) => Self::temporary("storage error"),
             StoreError::Damaged(_) => {
                 Self::Refused(Some(ResponseCode::SysPerm), "stored data is damaged".into())
             }

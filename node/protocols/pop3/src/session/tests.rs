@@ -228,22 +228,22 @@ fn session_follows_the_examples_of_rfc1939() {
         ("RETR 1", "+OK 14 octets\r\na: 1\r\n\r\n..one\r\n.\r\n"),
         ("TOP 2 1", "+OK 11 octets\r\na: 2\r\n\r\nx\r\n.\r\n"),
         ("TOP 2 0", "+OK 8 octets\r\na: 2\r\n\r\n.\r\n"),
-        ("DELE 2", "+OK message 2 goes with QUIT\r\n"),
+        ("DELE 2", "+OK message 2 marked for deletion\r\n"),
         ("DELE 2", "-ERR no such message\r\n"),
         ("RETR 2", "-ERR no such message\r\n"),
         ("STAT", "+OK 2 20\r\n"),
         ("UIDL", "+OK 2 messages (20 octets)\r\n1 0000000900000002\r\n3 0000000900000006\r\n.\r\n"),
         ("RSET", "+OK 3 messages (34 octets)\r\n"),
-        ("NOOP", "+OK nothing done\r\n"),
-        ("USER anna", "-ERR not after sign-on\r\n"),
-        ("AUTH PLAIN", "-ERR not after sign-on\r\n"),
-        ("STLS", "-ERR not after sign-on\r\n"),
-        ("DELE 3", "+OK message 3 goes with QUIT\r\n"),
+        ("NOOP", "+OK NOOP completed\r\n"),
+        ("USER anna", "-ERR command not valid after login\r\n"),
+        ("AUTH PLAIN", "-ERR command not valid after login\r\n"),
+        ("STLS", "-ERR command not valid after login\r\n"),
+        ("DELE 3", "+OK message 3 marked for deletion\r\n"),
     ] {
         assert_eq!(test.command(line), expected, "{line}");
     }
     assert_eq!(store.uids(), [2, 4, 6], "nothing is deleted before QUIT");
-    assert_eq!(test.command("QUIT"), "+OK 1 messages deleted, good bye\r\n");
+    assert_eq!(test.command("QUIT"), "+OK 1 messages deleted, logging out\r\n");
     assert!(test.is_closed);
     assert_eq!(store.uids(), [2, 4]);
     assert_eq!(store.state.lock().changes, ["Remove"], "one step");
@@ -264,27 +264,27 @@ fn maildrop_requires_login_and_login_requires_tls() {
     let store = FakeStore::with_messages(&["one"]);
     let mut test = TestSession::new(&store);
     for line in ["STAT", "LIST", "UIDL 1", "RETR 1", "TOP 1 1", "DELE 1", "RSET", "NOOP"] {
-        assert_eq!(test.command(line), "-ERR sign on first\r\n", "{line}");
+        assert_eq!(test.command(line), "-ERR log in first\r\n", "{line}");
     }
-    assert_eq!(test.command("PASS x"), "-ERR USER comes first\r\n");
+    assert_eq!(test.command("PASS x"), "-ERR send USER first\r\n");
     assert_eq!(test.command("AUTH"), "+OK mechanisms follow\r\nGSSAPI\r\nPLAIN\r\n.\r\n");
-    assert_eq!(test.command("STLS"), "-ERR already under TLS\r\n");
-    assert_eq!(test.command("USER anna"), "+OK and the password\r\n");
+    assert_eq!(test.command("STLS"), "-ERR TLS is already active\r\n");
+    assert_eq!(test.command("USER anna"), "+OK send PASS\r\n");
     let NextAction::Login(LoginRequest::Password { user, password }) =
         test.next_action("PASS  a b ")
     else {
-        panic!("no sign-on")
+        panic!("no login")
     };
     assert_eq!((user.as_str(), password.as_str()), ("anna", " a b "));
     // Each USER command is valid for only one PASS.
-    assert_eq!(test.command("PASS x"), "-ERR USER comes first\r\n");
+    assert_eq!(test.command("PASS x"), "-ERR send USER first\r\n");
 
     test.session.capabilities.tls = false;
     for line in ["USER anna", "PASS secret"] {
-        assert_eq!(test.command(line), "-ERR begin TLS first\r\n", "{line}");
+        assert_eq!(test.command(line), "-ERR TLS required: use STLS first\r\n", "{line}");
     }
     assert!(matches!(test.next_action("STLS"), NextAction::StartTls));
-    assert_eq!(test.command("QUIT"), "+OK begin TLS\r\n+OK good bye\r\n");
+    assert_eq!(test.command("QUIT"), "+OK begin TLS\r\n+OK logging out\r\n");
 }
 
 #[test]
@@ -297,7 +297,7 @@ fn stls_and_auth_discard_the_pending_user_name() {
         test.next_action(line);
         test.session.capabilities.tls = true;
         test.take_output();
-        assert_eq!(test.command("PASS x"), "-ERR USER comes first\r\n", "{line}");
+        assert_eq!(test.command("PASS x"), "-ERR send USER first\r\n", "{line}");
     }
 }
 
@@ -339,11 +339,11 @@ fn message_numbers_are_stable_during_concurrent_changes() {
         state.folder = 8;
     }
     assert_eq!(test.command("STAT"), "+OK 3 17\r\n");
-    assert_eq!(test.command("RETR 1"), "-ERR the message is gone\r\n");
+    assert_eq!(test.command("RETR 1"), "-ERR the message no longer exists\r\n");
     assert_eq!(test.command("RETR 2"), "+OK 5 octets\r\ntwo\r\n.\r\n");
     test.command("DELE 1");
     test.command("DELE 2");
-    assert_eq!(test.command("QUIT"), "+OK 2 messages deleted, good bye\r\n");
+    assert_eq!(test.command("QUIT"), "+OK 2 messages deleted, logging out\r\n");
     assert_eq!(store.uids(), [6, 50]);
 }
 

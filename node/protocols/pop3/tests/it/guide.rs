@@ -18,7 +18,7 @@ fn the_guide_lists_every_capability_and_every_limit() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference/pop3.md");
     let text = fs::read_to_string(&path).unwrap();
     let mut capabilities =
-        String::from("| capability | told | defined in |\n| --- | --- | --- |\n");
+        String::from("| Capability | Advertised | Defined in |\n| --- | --- | --- |\n");
     for spec in CAPABILITIES {
         let when = match spec.availability {
             Availability::Always => "always",
@@ -27,7 +27,7 @@ fn the_guide_lists_every_capability_and_every_limit() {
         };
         capabilities += &format!("| {} | {when} | {} |\n", spec.line, spec.rfc);
     }
-    let mut limits = String::from("| limit | value | beyond it |\n| --- | --- | --- |\n");
+    let mut limits = String::from("| Limit | Value | When exceeded |\n| --- | --- | --- |\n");
     for spec in LIMITS {
         limits += &format!("| {} | {} | {} |\n", spec.description, spec.value, spec.when_exceeded);
     }

@@ -56,8 +56,8 @@ async fn pipelined_commands_retrieve_a_large_message_intact() {
     println!("{} bytes in {:?}", all.len(), started.elapsed());
     let dotted = all.lines().filter(|line| line.starts_with("..x") && line.len() == 72).count();
     assert_eq!(dotted, 100_000);
-    assert!(all.contains("\nhello\n.\n+OK message 1 goes with QUIT\n"), "{}", &all[..2000]);
-    assert!(all.ends_with("+OK 1 messages deleted, good bye\n"));
+    assert!(all.contains("\nhello\n.\n+OK message 1 marked for deletion\n"), "{}", &all[..2000]);
+    assert!(all.ends_with("+OK 1 messages deleted, logging out\n"));
     assert_eq!(server.uids(server.ada).await, [2]);
 }
 
@@ -107,7 +107,10 @@ async fn maildrop_lock_is_exclusive_across_the_cluster() {
     let mut first = server.login("ada").await;
     for address in [server.tls, other] {
         let mut second = server.connect_to(address).await;
-        assert_eq!(second.login("ada").await, "-ERR [IN-USE] another session has the mailbox");
+        assert_eq!(
+            second.login("ada").await,
+            "-ERR [IN-USE] the mailbox is locked by another POP3 session"
+        );
         assert!(second.login("bob").await.starts_with("+OK"), "others are not concerned");
         second.command("QUIT").await;
     }
@@ -175,7 +178,10 @@ async fn a_session_that_lost_its_lock_ends_and_deletes_nothing() {
     let mut c = server.login("ada").await;
     assert!(c.command("DELE 1").await.starts_with("+OK"));
     server.insert_lock(server.ada, "other.example.test", Duration::from_secs(60)).await;
-    assert_eq!(c.command("QUIT").await, "-ERR [IN-USE] another session has the mailbox");
+    assert_eq!(
+        c.command("QUIT").await,
+        "-ERR [IN-USE] the mailbox is locked by another POP3 session"
+    );
     assert_eq!(c.read_to_end().await, "");
     assert_eq!(server.uids(server.ada).await, [1]);
 }

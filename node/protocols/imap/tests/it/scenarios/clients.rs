@@ -255,7 +255,10 @@ async fn folder_names_are_normalised_and_limited_in_depth() {
         ("SELECT R&D".into(), "NO [CANNOT]"),
         ("SELECT INBOX".into(), "OK"),
         ("FETCH 1 FLAGZ".into(), "BAD FETCH: unknown FETCH item at \"FLAGZ\""),
-        ("STORE 1 +FLAGS \\Important".into(), "BAD there is no flag \\Important, only "),
+        (
+            "STORE 1 +FLAGS \\Important".into(),
+            "BAD unknown system flag \\Important; valid flags are ",
+        ),
     ] {
         let response = client.command(&command).await;
         assert!(
