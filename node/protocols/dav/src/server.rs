@@ -106,7 +106,7 @@ async fn handle_request(State(context): State<Arc<DavContext>>, request: Request
     let mut response = match result {
         Ok(Ok(response)) => response,
         Ok(Err(error)) => error.into_response(),
-        Err(_) => DavError::Transient("it takes too long".to_owned()).into_response(),
+        Err(_) => DavError::Transient("the request timed out".to_owned()).into_response(),
     };
     response.headers_mut().insert("dav", HeaderValue::from_static(COMPLIANCE_CLASSES));
     response
@@ -141,7 +141,7 @@ impl DavContext {
         }
         let identity = parts.extensions.get::<Identity>().ok_or(DavError::Unauthenticated)?;
         if self.stores.level() < StoreRequest::OBJECTS_LEVEL {
-            let text = "some nodes run a program that knows no calendars: update them all";
+            let text = "CalDAV and CardDAV are not available until all nodes are updated";
             return Err(DavError::Transient(text.to_owned()));
         }
         let headers = parse_headers(&parts.headers)?;

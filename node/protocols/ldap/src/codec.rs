@@ -29,7 +29,7 @@ pub const MAX_CONTROLS: usize = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// The bytes are not a message, or have an indefinite, negative or overlong length.
-    #[error("the bytes are not an LDAP message")]
+    #[error("malformed LDAP message")]
     Malformed,
     #[error("the message is larger than {0} bytes")]
     TooLarge(usize),

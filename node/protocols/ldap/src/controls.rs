@@ -158,20 +158,21 @@ impl RequestControls {
                 continue;
             };
             if raw.iter().take(at).any(|other| other.oid == control.oid) {
-                return Err((Code::ProtocolError, "a control is given twice"));
+                return Err((Code::ProtocolError, "duplicate control"));
             }
             let value = control.value.as_deref().unwrap_or_default();
             if check_limits(value).is_err() || (spec.parse)(&mut controls, value).is_none() {
-                return Err((Code::ProtocolError, "a control makes no sense"));
+                return Err((Code::ProtocolError, "malformed control"));
             }
             controls.sort_is_critical |= spec.oid == SORT && control.critical;
         }
         match controls {
-            Self { paged: Some(_), vlv: Some(_), .. } => {
-                Err((Code::UnwillingToPerform, "pages and a list view exclude each other"))
-            }
+            Self { paged: Some(_), vlv: Some(_), .. } => Err((
+                Code::UnwillingToPerform,
+                "paged results and virtual list view cannot be combined",
+            )),
             controls if controls.sort.len() > MAX_SORT_KEYS => {
-                Err((Code::UnwillingToPerform, "too many keys to sort by"))
+                Err((Code::UnwillingToPerform, "too many sort keys"))
             }
             controls => Ok(controls),
         }
@@ -290,10 +291,10 @@ impl VlvError {
     /// Returns the diagnostic message.
     pub(crate) fn message(self) -> &'static str {
         match self {
-            Self::AdminLimit => "there are too many entries for a list view",
-            Self::InappropriateMatching => "the list cannot be sorted like that",
-            Self::SortControlMissing => "a list view needs a sort control",
-            Self::OffsetRange => "positions begin with 1",
+            Self::AdminLimit => "too many entries for a virtual list view",
+            Self::InappropriateMatching => "unsupported sort order",
+            Self::SortControlMissing => "a virtual list view requires a sort control",
+            Self::OffsetRange => "the offset must be at least 1",
         }
     }
 }

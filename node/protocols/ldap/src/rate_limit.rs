@@ -140,7 +140,7 @@ impl RateLimiter {
 impl UsageWindow {
     fn check_cost(&mut self, limits: &RateLimits) -> Result<(), RateLimitError> {
         match remaining(limits.cost, self.cost) {
-            0 => Err(self.limit_error(limits.cost, "looks at values", limits)),
+            0 => Err(self.limit_error(limits.cost, "value comparisons", limits)),
             _ => Ok(()),
         }
     }
@@ -149,7 +149,7 @@ impl UsageWindow {
         let seconds = limits.window.as_secs();
         let first_in_window = !std::mem::replace(&mut self.logged, true);
         let message =
-            format!("a user may have {limit} {what} of the address book in {seconds} seconds");
+            format!("rate limit exceeded: at most {limit} {what} per user in {seconds} seconds");
         RateLimitError { message, first_in_window }
     }
 }
@@ -189,7 +189,7 @@ mod tests {
         assert_eq!(limiter.charge_cost(carl, 499, &limits, now), Ok(()));
         assert!(limiter.charge_cost(carl, 1, &limits, now).unwrap_err().first_in_window);
         let error = limiter.charge_search(carl, &limits, now).unwrap_err();
-        assert!(error.message.contains("500 looks at values"), "{error:?}");
+        assert!(error.message.contains("500 value comparisons"), "{error:?}");
 
         let later = now + Duration::from_secs(60);
         assert_eq!(limiter.charge_search(anna, &limits, later), Ok(()));

@@ -29,7 +29,7 @@ const MAX_INLINE_ENTRIES: usize = 2_000;
 
 /// The diagnostic message for an unknown search base. It tells the administrator of a device that
 /// is still configured for another directory which base to use.
-const NO_SUCH_BASE_MESSAGE: &str = "there is no such entry: an empty search base finds everybody";
+const NO_SUCH_BASE_MESSAGE: &str = "no such entry: use an empty search base to search all entries";
 
 /// The result code and message with which a search is rejected.
 #[derive(Debug, PartialEq)]
@@ -58,8 +58,10 @@ impl SearchQuery {
         tree: DirectoryTree,
         root: StaticEntry,
     ) -> Result<Self, SearchError> {
-        let base = Dn::parse(&request.base)
-            .ok_or(SearchError(LdapResultCode::InvalidDNSyntax, "the base is not a name"))?;
+        let base = Dn::parse(&request.base).ok_or(SearchError(
+            LdapResultCode::InvalidDNSyntax,
+            "the search base is not a valid DN",
+        ))?;
         let node = tree
             .resolve(&base)
             .ok_or(SearchError(LdapResultCode::NoSuchObject, NO_SUCH_BASE_MESSAGE))?;

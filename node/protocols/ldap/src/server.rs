@@ -148,7 +148,7 @@ pub async fn serve(
         async move {
             let Some(permit) = permit else { return };
             let reason = Connection::new(context, peer, stop, permit).run(socket, mode).await;
-            tracing::debug!(target: "debug", address = %peer.ip(), "address book connection ended: {reason}");
+            tracing::debug!(target: "debug", address = %peer.ip(), "LDAP connection closed: {reason}");
         }
     };
     tokio::join!(listener.run(&stop, handler), stop.run_until_cancelled(prune_vlv_cache(&context)));
@@ -169,7 +169,7 @@ fn admit(context: &LdapContext, peer: SocketAddr) -> Option<ConnectionPermit> {
         Ok(permit) => permit,
         Err(refused) => {
             metrics::counter!("posthouse_ldap_refused_total").increment(1);
-            tracing::warn!(target: "security", address = %peer.ip(), "address book: {refused}");
+            tracing::warn!(target: "security", address = %peer.ip(), "LDAP connection rejected: {refused}");
             return None;
         }
     };

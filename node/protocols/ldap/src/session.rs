@@ -187,7 +187,7 @@ impl LdapSession {
             return vec![SessionAction::Close];
         }
         if self.searches.contains_key(&request.id) {
-            let text = "a message ID is used twice";
+            let text = "duplicate message ID";
             return vec![
                 SessionAction::Send(Box::new(disconnect_notice(Code::ProtocolError, text))),
                 SessionAction::Close,
@@ -202,11 +202,11 @@ impl LdapSession {
             Err((code, text)) => return responder.result(code, text),
         };
         let Some(op) = request.op else {
-            return responder.result(Code::ProtocolError, "the request makes no sense");
+            return responder.result(Code::ProtocolError, "malformed request");
         };
         if self.sasl.is_some() && !matches!(op, LdapOp::BindRequest(_) | LdapOp::AbandonRequest(_))
         {
-            return responder.result(Code::OperationsError, "the sign-on is not finished");
+            return responder.result(Code::OperationsError, "a SASL bind is in progress");
         }
         match op {
             LdapOp::BindRequest(bind) => self.bind(responder, bind),
@@ -214,7 +214,7 @@ impl LdapSession {
             LdapOp::CompareRequest(request) => self.compare(responder, request),
             LdapOp::AbandonRequest(id) => self.abandon(id),
             LdapOp::ExtendedRequest(extended) => self.extended(responder, &extended),
-            _ => responder.result(Code::UnwillingToPerform, "the address book is for reading"),
+            _ => responder.result(Code::UnwillingToPerform, "the address book is read-only"),
         }
     }
 
@@ -226,18 +226,21 @@ impl LdapSession {
     ) -> Vec<SessionAction> {
         let is_root = request.base.trim().is_empty() && request.scope == Scope::Base;
         if self.bound.is_none() && !is_root {
-            return responder.result(Code::InsufficentAccessRights, "sign on first");
+            return responder
+                .result(Code::InsufficentAccessRights, "authentication required: bind first");
         }
         if self.searches.len() >= MAX_SEARCHES {
-            return responder.result(Code::Busy, "too many searches at a time");
+            return responder.result(Code::Busy, "too many concurrent searches");
         }
         let mut resume = None;
         if let Some(PagedResults { size, cookie }) =
             controls.paged.as_ref().filter(|p| !p.cookie.is_empty())
         {
             let Some(remaining) = self.take_page(cookie, &request) else {
-                return responder
-                    .result(Code::UnwillingToPerform, "the cookie is not of this search");
+                return responder.result(
+                    Code::UnwillingToPerform,
+                    "the paged results cookie does not match this search",
+                );
             };
             if *size == 0 {
                 let last = vec![controls::paged_result(Vec::new())];
@@ -294,7 +297,8 @@ impl LdapSession {
 
     fn compare(&mut self, responder: Responder, request: LdapCompareRequest) -> Vec<SessionAction> {
         match self.bound {
-            None => responder.result(Code::InsufficentAccessRights, "sign on first"),
+            None => responder
+                .result(Code::InsufficentAccessRights, "authentication required: bind first"),
             Some(_) => vec![SessionAction::Compare { id: responder.id(), request }],
         }
     }
@@ -309,9 +313,11 @@ impl LdapSession {
         extended: &LdapExtendedRequest,
     ) -> Vec<SessionAction> {
         match extended.name.as_str() {
-            START_TLS if self.tls => responder.result(Code::OperationsError, "TLS is on already"),
+            START_TLS if self.tls => {
+                responder.result(Code::OperationsError, "TLS is already active")
+            }
             START_TLS if self.is_busy() => {
-                responder.result(Code::OperationsError, "wait for the searches that are under way")
+                responder.result(Code::OperationsError, "searches are still in progress")
             }
             START_TLS => {
                 let mut actions = responder.extended(Some(START_TLS), None);
@@ -331,10 +337,11 @@ impl LdapSession {
     fn cancel(&mut self, responder: Responder, value: &[u8]) -> Vec<SessionAction> {
         let id = BerReader::from_element(value, 0x30).and_then(|mut reader| reader.integer(0x02));
         let Some(id) = id.and_then(|id| i32::try_from(id).ok()) else {
-            return responder.result(Code::ProtocolError, "the request makes no sense");
+            return responder.result(Code::ProtocolError, "malformed request");
         };
         if self.searches.remove(&id).is_none() {
-            return responder.result(Code::NoSuchOperation, "nothing of that number is under way");
+            return responder
+                .result(Code::NoSuchOperation, "no operation with this message ID is in progress");
         }
         let mut actions = vec![SessionAction::AbandonSearch(id)];
         actions.extend(Responder::new(id, Operation::Search).result(Code::Canceled, ""));

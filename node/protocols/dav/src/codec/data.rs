@@ -118,6 +118,6 @@ fn parse_bounded_range(range: &Element) -> Result<TimeRange, RequestError> {
     let span = filter::parse_time_range(range)?;
     match span.from > i64::MIN && span.to < i64::MAX {
         true => Ok(span),
-        false => Err(RequestError::Malformed("A time range needs a beginning and an end here.")),
+        false => Err(RequestError::Malformed("The time range must have a start and an end.")),
     }
 }

@@ -102,7 +102,7 @@ impl DavHeaders {
 
     /// Adds one of the [`KNOWN_HEADERS`].
     fn add(&mut self, name: &str, value: &[u8]) -> Result<(), RequestError> {
-        let bad = RequestError::Malformed("A header is not right.");
+        let bad = RequestError::Malformed("A request header is invalid.");
         let value = std::str::from_utf8(value).map_err(|_| bad.clone())?.trim();
         let is = |word: &str| value.eq_ignore_ascii_case(word);
         match name {

@@ -28,7 +28,7 @@ impl Propfind {
         let root = Element::parse(body)?;
         match root.name == (DAV, "propfind") {
             true => Self::from_element(&root)?
-                .ok_or(RequestError::Malformed("No property is asked for.")),
+                .ok_or(RequestError::Malformed("The request names no property.")),
             false => Err(RequestError::Malformed("This is not a DAV:propfind.")),
         }
     }
@@ -54,7 +54,7 @@ pub(super) fn child_names(parent: &Element) -> Result<Vec<XmlName>, RequestError
             names.push(child.name.clone());
         }
         if names.len() > MAX_PROPERTIES {
-            return Err(RequestError::TooLarge("Too many properties are asked for."));
+            return Err(RequestError::TooLarge("The request names too many properties."));
         }
     }
     Ok(names)

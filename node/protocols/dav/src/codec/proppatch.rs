@@ -58,7 +58,7 @@ impl Proppatch {
             }
         }
         match changes.is_empty() {
-            true => Err(RequestError::Malformed("No property is changed.")),
+            true => Err(RequestError::Malformed("The request changes no property.")),
             false => Ok(Self(changes)),
         }
     }

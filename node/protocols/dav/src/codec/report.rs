@@ -174,7 +174,7 @@ impl Report {
                 None | Some("1") => false,
                 Some("infinite" | "infinity") => true,
                 Some(_) => {
-                    return Err(RequestError::Malformed("The level is 1 or infinite."));
+                    return Err(RequestError::Malformed("The sync level must be 1 or infinite."));
                 }
             },
             limit: limit(root, DAV)?,
@@ -184,7 +184,7 @@ impl Report {
     fn parse_principal_match(root: &Element) -> Result<Self, RequestError> {
         let property = root.child((DAV, "principal-property"));
         let property = property.map(|one| one.children().next());
-        let missing = RequestError::Malformed("The property of the principal is missing.");
+        let missing = RequestError::Malformed("The principal property is missing.");
         Ok(Self::PrincipalMatch {
             requested: RequestedProperties::from_element(root)?,
             property: match property {
@@ -245,7 +245,7 @@ fn limit(root: &Element, namespace: &str) -> Result<Option<u32>, RequestError> {
         limit.child((namespace, "nresults")).and_then(|one| one.text().trim().parse().ok());
     match number {
         Some(number) if number > 0 => Ok(Some(number)),
-        _ => Err(RequestError::Malformed("The limit is not a number above zero.")),
+        _ => Err(RequestError::Malformed("The limit must be a positive number.")),
     }
 }
 
@@ -257,7 +257,7 @@ fn parse_expanded(
     for property in parent.children().filter(|one| one.name == (DAV, "property")) {
         *count += 1;
         if *count > MAX_ENTRIES {
-            return Err(RequestError::TooLarge("Too many properties are asked for."));
+            return Err(RequestError::TooLarge("The request names too many properties."));
         }
         let namespace = property.attribute("namespace").unwrap_or(DAV);
         let local =
@@ -277,10 +277,12 @@ fn searches(root: &Element) -> Result<Vec<PropertySearch>, RequestError> {
         let (Some(properties), Some(text)) =
             (search.child((DAV, "prop")), search.child((DAV, "match")))
         else {
-            return Err(RequestError::Malformed("A search needs properties and a text."));
+            return Err(RequestError::Malformed(
+                "A property search requires properties and a match text.",
+            ));
         };
         if found.len() == MAX_ENTRIES {
-            return Err(RequestError::TooLarge("There are too many searches."));
+            return Err(RequestError::TooLarge("The request has too many property searches."));
         }
         let mut text = filter::parse_text_match(text)?;
         text.text = text.text.trim().to_owned();

@@ -68,7 +68,11 @@ impl SharingRequest {
                 {
                     [true, false] => true,
                     [false, true] => false,
-                    _ => return Err(RequestError::Malformed("An answer is yes or no.")),
+                    _ => {
+                        return Err(RequestError::Malformed(
+                            "The reply must either accept or decline the invitation.",
+                        ));
+                    }
                 },
                 in_reply_to: child_text(&root, "in-reply-to"),
                 summary: child_text(&root, "summary"),
@@ -83,7 +87,7 @@ fn parse_set(entry: &Element) -> Result<ShareChange, RequestError> {
     let access = match (has("read"), has("read-write")) {
         (_, true) => ShareAccess::Write,
         (true, false) => ShareAccess::Read,
-        _ => return Err(RequestError::Malformed("It is not said what somebody may do.")),
+        _ => return Err(RequestError::Malformed("The access level is missing.")),
     };
     let (name, summary) = (child_text(entry, "common-name"), child_text(entry, "summary"));
     Ok(ShareChange::Set { href: required_href(entry)?, name, summary, access })

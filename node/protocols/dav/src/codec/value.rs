@@ -179,26 +179,26 @@ const PRIVILEGES: Privilege = Privilege(
     &[
         Privilege(
             dav::READ,
-            "Look at it",
+            "Read",
             &[
-                Privilege(cal::READ_FREE_BUSY, "See when somebody is busy", &[]),
-                Privilege(dav::READ_CURRENT_USER_PRIVILEGE_SET, "See one's own rights", &[]),
+                Privilege(cal::READ_FREE_BUSY, "Read free/busy information", &[]),
+                Privilege(dav::READ_CURRENT_USER_PRIVILEGE_SET, "Read own privileges", &[]),
             ],
         ),
         Privilege(
             dav::WRITE,
-            "Change it",
+            "Write",
             &[
-                Privilege(dav::WRITE_CONTENT, "Change entries", &[]),
-                Privilege(dav::BIND, "Add entries", &[]),
-                Privilege(dav::UNBIND, "Remove entries", &[]),
-                Privilege(dav::WRITE_PROPERTIES, "Change name and colour", &[]),
+                Privilege(dav::WRITE_CONTENT, "Modify items", &[]),
+                Privilege(dav::BIND, "Add items", &[]),
+                Privilege(dav::UNBIND, "Delete items", &[]),
+                Privilege(dav::WRITE_PROPERTIES, "Modify properties", &[]),
             ],
         ),
-        Privilege(dav::READ_ACL, "See who has rights", &[]),
-        Privilege(dav::WRITE_ACL, "Share it", &[]),
+        Privilege(dav::READ_ACL, "Read the access control list", &[]),
+        Privilege(dav::WRITE_ACL, "Share", &[]),
         Privilege(cal::SCHEDULE_SEND, "Invite", &[]),
-        Privilege(cal::SCHEDULE_DELIVER, "Get invitations", &[]),
+        Privilege(cal::SCHEDULE_DELIVER, "Receive invitations", &[]),
     ],
 );
 

@@ -110,12 +110,12 @@ impl From<Refusal> for DavError {
             Refusal::FolderExists => Self::Status(405),
             Refusal::BadName => Self::Status(400),
             Refusal::OverQuota(_) => {
-                let full = "The mailbox is full: remove something first.".to_owned();
+                let full = "The mailbox is full. Delete some items to free space.".to_owned();
                 Self::RejectedWithReason(dav::QUOTA_NOT_EXCEEDED.into(), full)
             }
             Refusal::StateTooOld => FailedCondition::Named(dav::VALID_SYNC_TOKEN).into(),
             Refusal::Limit(text) => {
-                let text = format!("This is more than is kept here: {text}.");
+                let text = format!("A storage limit was exceeded: {text}.");
                 Self::RejectedWithReason(dav::QUOTA_NOT_EXCEEDED.into(), text)
             }
             other => Self::Transient(other.to_string()),
@@ -165,7 +165,7 @@ impl IntoResponse for DavError {
                 response
             }
             Self::Transient(reason) => {
-                tracing::info!(target: "mail", reason, "a calendar request has to come again");
+                tracing::info!(target: "mail", reason, "DAV request failed temporarily");
                 (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "5")]).into_response()
             }
         }

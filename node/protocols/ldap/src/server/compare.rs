@@ -15,10 +15,10 @@ pub(super) fn compare(
     request: &ldap3_proto::proto::LdapCompareRequest,
 ) -> (Code, &'static str) {
     let Some(node) = Dn::parse(&request.dn).and_then(|name| tree.resolve(&name)) else {
-        return (Code::NoSuchObject, "there is no such entry");
+        return (Code::NoSuchObject, "no such entry");
     };
     let TreeNode::Leaf(entry) = node else {
-        return (Code::UnwillingToPerform, "only people and groups are compared");
+        return (Code::UnwillingToPerform, "compare is supported only for address book entries");
     };
     let Ok(value) = String::from_utf8(request.val.clone()) else {
         return (Code::InvalidAttributeSyntax, "the value is not text");
@@ -27,6 +27,6 @@ pub(super) fn compare(
     match compile(&filter, tree).and_then(|f| f.matches(&EntryView::Account(entry.view()), tree)) {
         Some(true) => (Code::CompareTrue, ""),
         Some(false) => (Code::CompareFalse, ""),
-        None => (Code::NoSuchAttribute, "there is no such attribute"),
+        None => (Code::NoSuchAttribute, "no such attribute"),
     }
 }

@@ -46,17 +46,17 @@ const OUTPUT_QUEUE_LEN: usize = 8;
 /// The reason why a connection closed, for the debug log.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CloseReason {
-    #[error("the client left")]
+    #[error("the client disconnected")]
     ClientDisconnected,
     #[error("unbind or too many failures")]
     Closed,
-    #[error("put out: {0}")]
+    #[error("session revoked: {0}")]
     SessionRevoked(posthouse_auth::SessionEndReason),
-    #[error("the client was silent for too long")]
+    #[error("read timeout")]
     ReadTimeout,
-    #[error("the client does not read")]
+    #[error("write timeout")]
     WriteTimeout,
-    #[error("the node stops")]
+    #[error("the node is shutting down")]
     Shutdown,
     #[error("plain text after StartTLS")]
     StartTlsInjection,
@@ -139,7 +139,7 @@ impl Connection {
                 Transition::StartTls if !buffer.is_empty() => {
                     tracing::warn!(
                         target: "security", address = %self.peer.ip(),
-                        "address book: plain text after StartTLS, connection closed"
+                        "LDAP connection closed: plain text after StartTLS"
                     );
                     return CloseReason::StartTlsInjection;
                 }
@@ -170,11 +170,13 @@ impl Connection {
     async fn send_disconnect_notice(&mut self, stream: &mut ClientStream, reason: &CloseReason) {
         let notice = match reason {
             CloseReason::Codec(error) => disconnect_notice(Code::ProtocolError, &error.to_string()),
-            CloseReason::Shutdown => disconnect_notice(Code::Unavailable, "the service stops"),
+            CloseReason::Shutdown => disconnect_notice(Code::Unavailable, "server shutting down"),
             CloseReason::SessionRevoked(cause) => {
                 disconnect_notice(Code::StrongerAuthRequired, cause.client_message())
             }
-            CloseReason::ReadTimeout => disconnect_notice(Code::Busy, "silent for too long"),
+            CloseReason::ReadTimeout => {
+                disconnect_notice(Code::Busy, "disconnected for inactivity")
+            }
             CloseReason::ClientDisconnected
             | CloseReason::WriteTimeout
             | CloseReason::Io(_)
@@ -186,7 +188,7 @@ impl Connection {
         };
         if let CloseReason::Codec(error) = reason {
             metrics::counter!("posthouse_ldap_malformed_total").increment(1);
-            tracing::warn!(target: "security", address = %self.peer.ip(), "address book: {error}");
+            tracing::warn!(target: "security", address = %self.peer.ip(), "LDAP: {error}");
         }
         let mut bytes = BytesMut::new();
         encode(notice, &mut bytes);
@@ -376,7 +378,7 @@ impl Connection {
         match timeout(BIND_TIMEOUT, verified).await {
             Ok(Ok(identity)) => self.complete_bind(identity, None),
             Ok(Err(reason)) => BindStep::Failed(reason),
-            Err(_) => BindStep::Failed(AuthError::DirectoryDown("no answer in time".into())),
+            Err(_) => BindStep::Failed(AuthError::DirectoryDown("timed out".into())),
         }
     }
 
@@ -394,7 +396,7 @@ impl Connection {
             Ok(Step::Challenge(data)) => BindStep::Challenge(data),
             Ok(Step::Done { identity, last }) => self.complete_bind(identity, last),
             Ok(Step::Failed(reason)) => BindStep::Failed(reason),
-            Err(_) => BindStep::Failed(AuthError::DirectoryDown("no answer in time".into())),
+            Err(_) => BindStep::Failed(AuthError::DirectoryDown("timed out".into())),
         }
     }
 

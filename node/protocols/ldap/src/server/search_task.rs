@@ -47,7 +47,7 @@ const MAX_PHOTO_BYTES: usize = 64 * 1024 * 1024;
 
 /// The diagnostic message for a search that reaches its cost limit.
 const COST_LIMIT_MESSAGE: &str =
-    "the search looks at too many values: use a narrower filter, fewer attributes or smaller pages";
+    "the search examines too many values: use a narrower filter, fewer attributes or smaller pages";
 
 /// A message from a search task to its connection.
 pub(super) enum SearchOutput {
@@ -101,7 +101,7 @@ fn rate_limit_failure(
         let name =
             context.directory.entry(account).map(|entry| entry.view().primary_address().to_owned());
         let name = name.unwrap_or_default();
-        tracing::warn!(target: "security", account = ?name, "address book: {}", error.message);
+        tracing::warn!(target: "security", account = ?name, "LDAP: {}", error.message);
     }
     (Code::AdminLimitExceeded, error.message)
 }
@@ -210,7 +210,7 @@ impl SearchTask {
         if self.tree.contacts.is_none() && is_personal_only() {
             return Err((
                 Code::Unavailable,
-                "your contacts cannot be read now: try again".to_owned(),
+                "your contacts are temporarily unavailable: try again later".to_owned(),
             ));
         }
         Ok(())
@@ -249,7 +249,7 @@ impl SearchTask {
         let keys = self.job.controls.sort.clone();
         let order = (!keys.is_empty()).then(|| SortOrder::new(&keys, &language)).transpose();
         if let (Err(error), true) = (&order, self.job.controls.sort_is_critical) {
-            let text = "the results cannot be sorted like that";
+            let text = "unsupported sort order";
             let done = SearchDone::new(self.job.id, Code::UnavailableCriticalExtension, text);
             let sorted = Some(Err(error.clone()));
             return Ok(SearchOutcome { entries: Vec::new(), done: SearchDone { sorted, ..done } });
@@ -369,7 +369,7 @@ impl SearchTask {
             let photo = match &entry {
                 TreeEntry::Account(person) if selection.photo_count() > 0 => {
                     let read = self.context.directory.photo(person.id()).await;
-                    read.map_err(|_| (Code::Unavailable, "a photo cannot be read".to_owned()))?
+                    read.map_err(|_| (Code::Unavailable, "cannot read a photo".to_owned()))?
                 }
                 TreeEntry::Account(_) | TreeEntry::Static(_) => None,
             };

@@ -27,7 +27,7 @@ impl ClientStream {
                 let (stream, facts) = tls.accept(socket, from).await?;
                 Ok((Self::Tls(Box::new(stream)), facts))
             }
-            Self::Tls(_) => Err(io::Error::other("TLS is on already")),
+            Self::Tls(_) => Err(io::Error::other("TLS is already active")),
         }
     }
 }

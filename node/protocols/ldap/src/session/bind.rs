@@ -37,7 +37,7 @@ impl LdapSession {
     /// Returns the action that verifies the credentials of a bind request.
     fn authenticate(&mut self, id: i32, bind: LdapBindRequest) -> Result<SessionAction, BindError> {
         if bind.version != 3 {
-            return Err(BindError(Code::ProtocolError, "only version 3 is spoken here"));
+            return Err(BindError(Code::ProtocolError, "only LDAP version 3 is supported"));
         }
         let pending_mechanism = self.sasl.take();
         if bind.dn.len() > MAX_BIND_NAME {
@@ -55,9 +55,10 @@ impl LdapSession {
                 self.sasl = Some(sasl.mechanism);
                 Ok(SessionAction::Sasl { id, mechanism, token: sasl.credentials })
             }
-            LdapBindCred::Unsupported => {
-                Err(BindError(Code::AuthMethodNotSupported, "sign on by password or SASL"))
-            }
+            LdapBindCred::Unsupported => Err(BindError(
+                Code::AuthMethodNotSupported,
+                "only simple and SASL binds are supported",
+            )),
         }
     }
 
@@ -68,13 +69,13 @@ impl LdapSession {
         password: String,
     ) -> Result<SessionAction, BindError> {
         if !self.tls {
-            let text = "passwords need TLS: StartTLS or LDAPS";
+            let text = "password authentication requires TLS: use StartTLS or LDAPS";
             return Err(BindError(Code::ConfidentialityRequired, text));
         }
         // Anonymous binds are rejected, and so are unauthenticated binds, which have a name but no
         // password (RFC 4513 §5.1.1, §5.1.2).
         if name.is_empty() {
-            let text = "sign on with a name and a password";
+            let text = "bind with a name and a password";
             return Err(BindError(Code::InappropriateAuthentication, text));
         }
         if password.is_empty() {
@@ -100,7 +101,7 @@ impl LdapSession {
                 let mut actions =
                     responder.bind(self.bind_result_code(&reason), reason.client_message(), None);
                 if self.failures >= MAX_BIND_FAILURES {
-                    let text = "too many failed sign-ons";
+                    let text = "too many failed binds";
                     actions.push(SessionAction::Send(Box::new(disconnect_notice(
                         Code::UnwillingToPerform,
                         text,

@@ -193,7 +193,7 @@ fn failed_binds_reset_then_close_the_connection() {
     let mut session = bound_session();
     for attempt in 1..=MAX_BIND_FAILURES {
         session.on_request(bind(2, "anna", "wrong"));
-        assert!(session.bound().is_none(), "a bind that has begun signs off");
+        assert!(session.bound().is_none(), "starting a bind resets authentication");
         let actions = session.on_bind(2, BindStep::Failed(AuthError::WrongPassword));
         let want = if attempt == MAX_BIND_FAILURES { "close" } else { "InvalidCredentials" };
         assert_eq!(outcome(&actions), want, "{attempt}");

@@ -43,7 +43,7 @@ async fn hostile_input_disconnects_only_its_sender() {
         ("negative length", vec![0x30, 0x84, 0xFF, 0xFF, 0xFF, 0xFF]),
         ("2^31", vec![0x30, 0x84, 0x80, 0, 0, 0]),
         ("2^31 - 1", vec![0x30, 0x84, 0x7F, 0xFF, 0xFF, 0xFF]),
-        ("before sign-on less is taken", vec![0x30, 0x83, 0x03, 0x00, 0x00]),
+        ("lower size limit before bind", vec![0x30, 0x83, 0x03, 0x00, 0x00]),
         ("depth", deep),
         ("another protocol", b"EHLO x\r\n".to_vec()),
         ("a million items in an and", million_item_search()),

@@ -249,7 +249,7 @@ async fn rate_limits_apply_across_a_users_connections() {
     let compared = ldap.compare("uid=bob,ou=people,dc=example,dc=test", "cn", "x").await.unwrap();
     assert_eq!(compared.0.rc, 11);
     let root = ldap.search("", Scope::Base, "(objectClass=*)", vec!["*"]).await.unwrap();
-    assert_eq!(root.1.rc, 11, "whoever is signed on is counted everywhere");
+    assert_eq!(root.1.rc, 11, "the limit covers all searches after bind");
 
     server.set(key::LDAP_USER_ENTRIES, "0").await;
     server.set(key::LDAP_USER_SEARCHES, "8").await;

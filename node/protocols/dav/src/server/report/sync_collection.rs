@@ -51,7 +51,7 @@ impl DavContext {
             let StoreResponse::ObjectChanges { mut changed, mut removed, modseq, more } =
                 self.request(request).await?
             else {
-                return Err(DavError::Transient("another answer than was asked for".to_owned()));
+                return Err(DavError::Transient("unexpected response from the store".to_owned()));
             };
             let cut = with_data.then(|| truncation_modseq(&changed, view.folder.horizon)).flatten();
             (since, has_more) = (cut.unwrap_or(modseq), more || cut.is_some());

@@ -15,7 +15,7 @@ use crate::{
 /// Returns the failure for a paged search whose remaining results do not fit in the pool.
 fn pool_failure(error: PoolError) -> SearchFailure {
     let text = match error {
-        PoolError::UserLimit => "too many paged searches of this user are open",
+        PoolError::UserLimit => "too many paged searches are open for this user",
         PoolError::PoolExhausted => "too many paged searches are open",
     };
     (Code::Busy, text.to_owned())
