@@ -155,7 +155,7 @@ test("attachments, headers, the file of a message, and printing", async () => {
 test("senders are doubted, Junk says why, and pictures of other servers wait for a yes", async () => {
   await read({ subject: "Urgent", from: "bob@example.test", more: ["X-Posthouse-Rating: junk, 7.5; forged-colleague 6.0; unproven 1.5"] }, "junk");
   await anna.shown.getByText("This message probably does not come from bob@example.test").waitFor();
-  await anna.shown.getByRole("note").filter({ hasText: "Why is this in Junk?" }).getByText("Nothing proves who has sent it. (+1.5)").waitFor();
+  await anna.shown.getByRole("note").filter({ hasText: "Why is this in Junk?" }).getByText("Neither SPF nor DKIM authenticates the sender. (+1.5)").waitFor();
   await assertAccessible(page);
   await shot(page, "webmail-junk");
   await read({ subject: "A favour", name: "Bob Example", more: ["X-Posthouse-Rating: pass, 3.0; named-like-colleague 3.0"] });

@@ -212,7 +212,7 @@ fn two_sites_serve_users_locally_and_survive_wan_partition() {
     for (node, user, id) in [(6, "bob", "to-berlin"), (3, "dora", "to-hamburg"), (4, "both", "all")]
     {
         let reply = deliver_ok(&cluster, node, user, id);
-        assert!(reply.contains("waits"), "{reply}");
+        assert!(reply.contains("queued for a mailbox"), "{reply}");
     }
     cluster.wait_for_inbox(5, "dora", &["near-dora", "all"]).unwrap();
     cluster.wait_for_inbox(1, "bob", &["near-bob"]).unwrap();

@@ -60,15 +60,19 @@ impl fmt::Display for BookingDecision {
         match self {
             Self::Accepted => write!(f, "The booking is accepted."),
             Self::Conflict { dates, count } => {
-                write!(f, "It is taken at {count} of the dates: {}", dates.join("; "))?;
+                write!(
+                    f,
+                    "The resource is already booked on {count} of the requested dates: {}",
+                    dates.join("; ")
+                )?;
                 write!(f, "{}", if *count > dates.len() { "; and more." } else { "." })
             }
             Self::OutsideWindow { days } => {
-                write!(f, "It can be booked for the next {days} days only.")
+                write!(f, "Bookings can be made at most {days} days in advance.")
             }
-            Self::InPast => write!(f, "All dates are over."),
+            Self::InPast => write!(f, "All requested dates are in the past."),
             Self::TooManyInstances => {
-                write!(f, "A booking has {MAX_BOOKED_INSTANCES} dates at most.")
+                write!(f, "A booking can have at most {MAX_BOOKED_INSTANCES} occurrences.")
             }
         }
     }
@@ -306,7 +310,10 @@ mod tests {
         let daily = "DTSTART;TZID=Europe/Berlin:20260505T090000\nRRULE:FREQ=DAILY;COUNT=60";
         let text = answer(daily, &[WEEKLY]).to_string();
         assert!(
-            text.starts_with("It is taken at 8 of the dates: Monday, 11 May 2026, 09:00 to 10:00;"),
+            text.starts_with(
+                "The resource is already booked on 8 of the requested dates: \
+                 Monday, 11 May 2026, 09:00 to 10:00;"
+            ),
             "{text}"
         );
         assert!(text.ends_with("; and more."), "{text}");
@@ -328,7 +335,7 @@ mod tests {
             for (requested, booked) in [(&one, &other), (&other, &one)] {
                 let text = answer(requested, &[booked]).to_string();
                 assert!(
-                    text.starts_with("It is taken") && text.contains(first),
+                    text.starts_with("The resource is already booked") && text.contains(first),
                     "{requested}: {text}"
                 );
             }

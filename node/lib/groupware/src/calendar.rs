@@ -36,33 +36,34 @@ pub enum InvalidObjectError {
     #[error("This is not a contact: it does not begin with BEGIN:VCARD.")]
     NotVCard,
     /// The named component has no END line.
-    #[error("The text stops in the middle: END:{0} is missing.")]
+    #[error("The data is incomplete: END:{0} is missing.")]
     Truncated(String),
     /// The data is vCalendar 1.0.
-    #[error("This calendar has the old version 1.0; version 2.0 is needed.")]
+    #[error("The calendar uses vCalendar 1.0; iCalendar 2.0 is required.")]
     UnsupportedVersion,
     #[error("There is no event, task or note in this calendar.")]
     Empty,
     /// The named component is not a VEVENT, VTODO or VJOURNAL.
-    #[error("Calendars keep events, tasks and notes, but not {0}.")]
+    #[error("Calendars can store events, tasks and notes, but not {0}.")]
     UnsupportedComponent(String),
     /// The data has more than one calendar, UID or component type.
-    #[error("Events, tasks and notes have to be stored one by one, and this text has several.")]
+    #[error("The data contains several events, tasks or notes. Each must be stored separately.")]
     MultipleObjects,
-    #[error("Contacts have to be stored one by one, and this text has several.")]
+    #[error("The data contains several contacts. Each must be stored separately.")]
     MultipleCards,
     #[error("The event, task or note has no UID.")]
     MissingUid,
-    #[error("It is larger than {} MB.", MAX_SIZE >> 20)]
+    #[error("The item is larger than {} MB.", MAX_SIZE >> 20)]
     TooLarge,
     /// The data has too many lines or separators.
-    #[error("It has more lines than any calendar or contact needs.")]
+    #[error("The item has too many lines.")]
     TooManyLines,
-    #[error("More than {MAX_ATTENDEES} people are invited.")]
+    #[error("The event has more than {MAX_ATTENDEES} attendees.")]
     TooManyAttendees,
     /// The object has too many RDATE and EXDATE values, or too many overrides.
     #[error(
-        "The series names more than {MAX_INSTANCES} dates, or more than {MAX_COMPONENTS} exceptions."
+        "The series lists more than {MAX_INSTANCES} dates or more than {MAX_COMPONENTS} \
+         exceptions."
     )]
     TooManyInstances,
 }

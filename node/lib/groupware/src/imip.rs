@@ -112,22 +112,28 @@ fn readable_content(
     let from = from.unwrap_or_else(|| outgoing.from.clone());
     let text = |name| item.and_then(|item| item.text(name)).unwrap_or_default().trim().to_owned();
     let summary = Some(text("SUMMARY")).filter(|text| !text.is_empty());
-    let summary = summary.unwrap_or_else(|| "(without a title)".into());
+    let summary = summary.unwrap_or_else(|| "(no title)".into());
     let partstat = item
         .and_then(|item| calendar_user::find_attendee(item, std::slice::from_ref(&outgoing.from)));
     let partstat = partstat.and_then(|line| line.parameter("PARTSTAT")).unwrap_or_default();
     let (prefix, intro) = match (outgoing.method, partstat.to_ascii_uppercase().as_str()) {
         (ItipMethod::Request, _) if outgoing.is_update => {
-            ("Changed", format!("{from} has changed an event to which you are invited."))
+            ("Updated", format!("{from} has updated an event to which you are invited."))
         }
-        (ItipMethod::Request, _) => ("Invitation", format!("{from} invites you.")),
+        (ItipMethod::Request, _) => ("Invitation", format!("{from} has invited you to an event.")),
         (ItipMethod::Cancel, _) => {
-            ("Called off", format!("{from} has called this off, or you are no longer invited."))
+            ("Cancelled", format!("{from} has cancelled this event or removed you from it."))
         }
-        (ItipMethod::Reply, "ACCEPTED") => ("Accepted", format!("{from} will come.")),
-        (ItipMethod::Reply, "DECLINED") => ("Declined", format!("{from} will not come.")),
-        (ItipMethod::Reply, "TENTATIVE") => ("Perhaps", format!("{from} may come.")),
-        (ItipMethod::Reply, _) => ("Answer", format!("{from} has answered.")),
+        (ItipMethod::Reply, "ACCEPTED") => {
+            ("Accepted", format!("{from} has accepted the invitation."))
+        }
+        (ItipMethod::Reply, "DECLINED") => {
+            ("Declined", format!("{from} has declined the invitation."))
+        }
+        (ItipMethod::Reply, "TENTATIVE") => {
+            ("Tentative", format!("{from} has tentatively accepted the invitation."))
+        }
+        (ItipMethod::Reply, _) => ("Response", format!("{from} has responded to the invitation.")),
     };
     let (mut when, mut others) = (String::new(), 0);
     if let (Some(item), Some(calendar)) = (item, calendar) {
@@ -275,7 +281,8 @@ mod tests {
         );
         assert_eq!(
             parts[0].1,
-            "Anna Blüm invites you.\r\n\r\nWhat: Tea & <b>cake</b>\r\nWhen: Monday, 4 May 2026, 09:00 (UTC)\r\n\
+            "Anna Blüm has invited you to an event.\r\n\r\nWhat: Tea & <b>cake</b>\r\n\
+             When: Monday, 4 May 2026, 09:00 (UTC)\r\n\
              Who: Ben, Jr.\r\n\r\nBring\r\ncups\r\n"
         );
         assert!(
@@ -293,7 +300,11 @@ mod tests {
             "{mail}"
         );
         let parts = parts(&mail);
-        assert!(parts[0].1.starts_with("Ben, Jr. will come.\r\n"), "{}", parts[0].1);
+        assert!(
+            parts[0].1.starts_with("Ben, Jr. has accepted the invitation.\r\n"),
+            "{}",
+            parts[0].1
+        );
         assert_eq!(parts[1].0, "text/calendar; method=REPLY; charset=UTF-8");
         assert_eq!(parts.len(), 2);
     }
@@ -302,7 +313,7 @@ mod tests {
     fn event_text_cannot_inject_headers() {
         let mut outgoing = outgoing(ItipMethod::Cancel, "SUMMARY:x\\nBcc: all@example.org");
         let subject = render(&outgoing);
-        assert!(subject.contains("Subject: Called off: x Bcc: all@example.org\r\n"), "{subject}");
+        assert!(subject.contains("Subject: Cancelled: x Bcc: all@example.org\r\n"), "{subject}");
         outgoing.to = (0..100).map(|number| format!("{number}@example.org")).collect();
         assert!(render(&outgoing).contains("To: undisclosed-recipients:;\r\n"));
         let long = format!("SUMMARY:{}", "ä".repeat(300));

@@ -100,13 +100,13 @@ pub struct SchedulingResult {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SchedulingError {
     /// An attendee tried to change the time of a meeting. The value is the organizer's address.
-    #[error("Only {0}, who organises this event, can change when it takes place.")]
+    #[error("Only the organiser, {0}, can change the time of this event.")]
     AttendeeRescheduled(String),
     #[error("The organiser of an event cannot be changed.")]
     OrganizerChanged,
     /// The change would need too many distinct messages, or messages that are too large in total.
     #[error(
-        "The guests of this event are invited to its dates in more than {} different ways.",
+        "The occurrences of this event have more than {} different attendee combinations.",
         organizer::MAX_MESSAGES
     )]
     TooManyMessages,

@@ -30,7 +30,7 @@ replies! {
     /// The reply to QUIT.
     Bye = 221, "2.0.0", "bye";
     /// Authentication succeeded.
-    AuthSucceeded = 235, "2.7.0", "signed on";
+    AuthSucceeded = 235, "2.7.0", "authentication successful";
     /// The command succeeded.
     Ok = 250, "2.0.0", "ok";
     /// The sender was accepted.
@@ -41,23 +41,23 @@ replies! {
     Accepted = 250, "2.0.0", "message accepted";
     /// A quorum has the message on disk, but the store of a mailbox is unreachable, so its copy
     /// waits in the spool.
-    AcceptedQueued = 250, "2.0.0", "message accepted; it waits here for a mailbox that cannot be reached at the moment";
+    AcceptedQueued = 250, "2.0.0", "message accepted; queued for a mailbox that is temporarily unavailable";
     /// The reply to ETRN.
-    QueueStarted = 250, "2.0.0", "what waits for this domain is sent now";
+    QueueStarted = 250, "2.0.0", "queuing started for this domain";
     /// The reply to a BDAT chunk other than the last.
-    ChunkOk = 250, "2.0.0", "chunk taken";
+    ChunkOk = 250, "2.0.0", "chunk received";
     /// The reply to VRFY, which discloses nothing about accounts.
-    CannotVerify = 252, "2.5.0", "send a message and see";
+    CannotVerify = 252, "2.5.0", "cannot VRFY user, but will accept message and attempt delivery";
     /// The reply to DATA.
-    StartMail = 354, "", "end with <CRLF>.<CRLF>";
+    StartMail = 354, "", "end data with <CRLF>.<CRLF>";
     /// The server is shutting down and closes the connection.
-    ShuttingDown = 421, "4.3.2", "service is stopping";
+    ShuttingDown = 421, "4.3.2", "service shutting down";
     /// The client timed out, and the server closes the connection.
-    Timeout = 421, "4.4.2", "waited too long";
+    Timeout = 421, "4.4.2", "timeout exceeded";
     /// The connection limit is reached, and the server closes the connection.
     TooManyConnections = 421, "4.7.0", "too many connections";
     /// The per-user connection limit is reached, and the server closes the connection.
-    TooManyUserConnections = 421, "4.7.0", "too many connections of this user";
+    TooManyUserConnections = 421, "4.7.0", "too many connections for this user";
     /// The error limit is reached, and the server closes the connection.
     TooManyErrors = 421, "4.7.0", "too many errors";
     /// The limit on unknown recipients is reached, and the server closes the connection.
@@ -67,33 +67,33 @@ replies! {
     /// The authenticated account was disabled, and the server closes the connection.
     AccountDisabled = 421, "4.7.0", "the account is no longer enabled";
     /// The session's credentials or rights were revoked, and the server closes the connection.
-    AuthRevoked = 421, "4.7.0", "the password or the rights of the account were changed, sign on anew";
+    AuthRevoked = 421, "4.7.0", "account password or permissions changed, authenticate again";
     /// The virus scanner is unavailable or too slow.
-    ScannerUnavailable = 451, "4.7.1", "mail cannot be checked for viruses at the moment, try again later";
+    ScannerUnavailable = 451, "4.7.1", "virus scanner unavailable, try again later";
     /// Content filtering timed out.
-    FilterTimeout = 451, "4.7.1", "this message could not be checked in time, try again later";
+    FilterTimeout = 451, "4.7.1", "content filter timed out, try again later";
     /// The other server of a split domain did not answer the recipient callout.
-    CalloutFailed = 451, "4.4.1", "the server that may have this address does not answer at the moment, try again";
+    CalloutFailed = 451, "4.4.1", "recipient verification failed: the server for this address is unavailable, try again later";
     /// The user has reached the limit on external recipients.
-    OutboundLimitExceeded = 451, "4.7.1", "you have written to too many recipients outside: try again later, or ask your administrator";
+    OutboundLimitExceeded = 451, "4.7.1", "external recipient limit exceeded: try again later, or contact your administrator";
     /// The store has no quorum or no leader, or a disk has failed.
-    StoreUnavailable = 451, "4.3.0", "mail storage is not available at the moment, try again";
+    StoreUnavailable = 451, "4.3.0", "mail storage temporarily unavailable, try again later";
     /// A stored restriction, route or filter setting is unreadable.
     ConfigurationError = 451, "4.3.5", "server configuration error, try again later";
     /// The disk is full.
-    DiskFull = 452, "4.3.1", "the disk is full or does not work, try again later";
+    DiskFull = 452, "4.3.1", "insufficient system storage or disk error, try again later";
     /// The user has reached the limit on messages that are held to be sent later.
-    TooManyHeld = 452, "4.3.1", "too many of your messages wait to be sent later";
+    TooManyHeld = 452, "4.3.1", "too many scheduled messages for this account";
     /// The memory budget for incoming messages is exhausted.
-    NoMemory = 452, "4.3.1", "too many messages at the moment, try again";
+    NoMemory = 452, "4.3.1", "too many messages in progress, try again later";
     /// The transaction has reached the recipient limit.
     TooManyRecipients = 452, "4.5.3", "too many recipients, send the rest in another transaction";
     /// The directory is unavailable.
-    AuthUnavailable = 454, "4.7.0", "sign-on is not available at the moment, try again later";
+    AuthUnavailable = 454, "4.7.0", "temporary authentication failure, try again later";
     /// The server has no certificate.
     TlsUnavailable = 454, "4.7.0", "TLS is not available";
     /// ETRN named a domain that is not routed to another server.
-    EtrnNotAllowed = 459, "4.7.1", "mail for this domain is not kept for another server here";
+    EtrnNotAllowed = 459, "4.7.1", "ETRN not allowed: this server does not queue mail for that domain";
     /// The command is not recognised.
     UnknownCommand = 500, "5.5.2", "command not recognised";
     /// The command line exceeds the length limit.
@@ -107,77 +107,77 @@ replies! {
     /// The RCPT TO path is invalid or contains a source route.
     BadRecipient = 501, "5.1.3", "syntax error in recipient address";
     /// The SASL message is malformed.
-    SaslMalformed = 501, "5.5.2", "malformed sign-on";
+    SaslMalformed = 501, "5.5.2", "malformed authentication response";
     /// The client cancelled the SASL exchange with `*`.
-    SaslCancelled = 501, "5.7.0", "sign-on cancelled";
+    SaslCancelled = 501, "5.7.0", "authentication cancelled";
     /// The command is recognised but not offered.
     NotImplemented = 502, "5.5.1", "command not implemented";
     /// The command is out of sequence.
-    BadSequence = 503, "5.5.1", "command out of order";
+    BadSequence = 503, "5.5.1", "bad sequence of commands";
     /// The client sent data after STARTTLS without waiting for the reply.
-    PipelinedTls = 503, "5.5.1", "nothing may follow STARTTLS before the answer";
+    PipelinedTls = 503, "5.5.1", "improper command pipelining after STARTTLS";
     /// The SASL mechanism is not available.
-    UnknownMechanism = 504, "5.5.4", "mechanism not available, or not without TLS";
+    UnknownMechanism = 504, "5.5.4", "authentication mechanism not supported, or not available without TLS";
     /// A command contains a bare CR or LF.
-    BareLineEnding = 521, "5.5.2", "lines end with CR LF";
+    BareLineEnding = 521, "5.5.2", "bare CR or LF received: lines must end with CRLF";
     /// The command requires authentication.
-    AuthRequired = 530, "5.7.0", "sign on first";
+    AuthRequired = 530, "5.7.0", "authentication required";
     /// The command requires TLS.
-    TlsRequired = 530, "5.7.0", "STARTTLS first";
+    TlsRequired = 530, "5.7.0", "must issue a STARTTLS command first";
     /// Authentication failed. The reply does not distinguish a wrong name, a wrong password and
     /// other causes.
-    AuthFailed = 535, "5.7.8", "sign-on failed";
+    AuthFailed = 535, "5.7.8", "authentication failed";
     /// The password is correct but must be changed.
-    PasswordExpired = 535, "5.7.8", "the password has expired or must be changed: change it on the web pages first";
+    PasswordExpired = 535, "5.7.8", "the password has expired or must be changed: change it in webmail first";
     /// The recipient is unknown.
-    NoSuchMailbox = 550, "5.1.1", "no such mailbox";
+    NoSuchMailbox = 550, "5.1.1", "user unknown";
     /// The recipient has left the organisation, and the leaver policy rejects their mail.
-    RecipientHasLeft = 550, "5.1.6", "this person has left, mail is no longer taken";
+    RecipientHasLeft = 550, "5.1.6", "recipient has left the organisation and no longer accepts mail";
     /// The message failed DMARC, and the policy of the From domain is to reject it.
-    DmarcRejected = 550, "5.7.1", "this domain wants mail refused that it has neither sent nor signed";
+    DmarcRejected = 550, "5.7.1", "message rejected by the DMARC policy of the sender domain";
     /// The spam score reached the rejection threshold.
-    SpamRejected = 550, "5.7.1", "this looks like spam; if it is none, write to postmaster here";
+    SpamRejected = 550, "5.7.1", "message rejected as spam; if this is a mistake, contact the postmaster of the recipient domain";
     /// A block list or an administrator's rule rejected the message.
-    SenderBlocked = 550, "5.7.1", "mail of this sender is not wanted here; write to postmaster if that is wrong";
+    SenderBlocked = 550, "5.7.1", "sender blocked by local policy; if this is a mistake, contact the postmaster of the recipient domain";
     /// A virus scanner reported a virus.
-    VirusFound = 550, "5.7.1", "a virus scanner has found something in this message";
+    VirusFound = 550, "5.7.1", "message rejected: virus detected";
     /// The message has an attachment of a blocked type.
-    AttachmentBlocked = 550, "5.7.1", "attachments of this kind are not taken, as they can do harm";
+    AttachmentBlocked = 550, "5.7.1", "message rejected: attachment type not allowed";
     /// The address accepts only DMARC and TLS reports, and the message is neither.
-    NotAReport = 550, "5.7.1", "this address takes reports of mail servers only";
+    NotAReport = 550, "5.7.1", "this address accepts only DMARC and TLS reports";
     /// The account is locked for sending because it far exceeded its limit on external recipients.
-    SendingLocked = 550, "5.7.1", "your account has tried to write to far too many recipients outside and is locked for that: ask your administrator";
+    SendingLocked = 550, "5.7.1", "your account is locked for sending because it far exceeded the external recipient limit: contact your administrator";
     /// The recipient domain is not local, and the client has not authenticated.
     RelayDenied = 550, "5.7.1", "relaying denied";
     /// The From or Sender field contains an address that the user does not own.
-    FromNotOwned = 550, "5.7.1", "From or Sender is not an address of yours";
+    FromNotOwned = 550, "5.7.1", "you are not allowed to use this From or Sender address";
     /// The account is restricted to its own domain, and the address resolves to a recipient in
     /// another domain, whether local or remote.
-    OwnDomainOnly = 550, "5.7.1", "your account sends mail inside its own domain only, and this address leads outside";
+    OwnDomainOnly = 550, "5.7.1", "your account may send only within its own domain, and this address delivers to another domain";
     /// The list or user accepts mail only from certain senders, and the authenticated sender is not
     /// among them.
-    RecipientRestricted = 550, "5.7.1", "only some people may write to this address: ask its owner or your administrator";
+    RecipientRestricted = 550, "5.7.1", "you are not allowed to send to this address: contact its owner or your administrator";
     /// The recipient accepts mail only from its own domain or from authenticated users. External
     /// senders get no further detail.
-    ExternalSenderDenied = 550, "5.7.1", "this address does not take mail from outside";
+    ExternalSenderDenied = 550, "5.7.1", "this address does not accept mail from external senders";
     /// The mailbox is over quota.
     MailboxFull = 552, "5.2.2", "mailbox full";
     /// The message exceeds the server's size limit.
     TooLarge = 552, "5.3.4", "message too large";
     /// The message exceeds the account's size limit.
-    TooLargeForAccount = 552, "5.3.4", "message is larger than your account may send";
+    TooLargeForAccount = 552, "5.3.4", "message exceeds the size limit of your account";
     /// The user does not own the envelope sender address.
-    SenderNotOwned = 553, "5.7.1", "sender is not an address of yours";
+    SenderNotOwned = 553, "5.7.1", "you are not allowed to use this sender address";
     /// The address is not ASCII, and the client did not specify SMTPUTF8.
-    NeedsUtf8 = 553, "5.6.7", "address needs SMTPUTF8";
+    NeedsUtf8 = 553, "5.6.7", "address requires SMTPUTF8";
     /// No RCPT was accepted.
     NoRecipients = 503, "5.5.1", "no valid recipients";
     /// The message has too many Received fields, or an alias expansion does not terminate.
-    Loop = 554, "5.4.6", "mail loop";
+    Loop = 554, "5.4.6", "mail loop detected";
     /// The client is waiting for a reply after a dot that is not a valid end-of-data sequence.
-    BadEndOfData = 554, "5.6.0", "a message ends with CR LF . CR LF, and this one has no such end";
+    BadEndOfData = 554, "5.6.0", "message data must end with <CRLF>.<CRLF>";
     /// The message contains a NUL byte.
-    NulInMessage = 554, "5.6.0", "message has a NUL";
+    NulInMessage = 554, "5.6.0", "message contains a NUL character";
     /// The header exceeds the size limit.
     HeaderTooLarge = 554, "5.6.0", "message header is too large";
     /// The header of a submitted message is malformed.

@@ -81,7 +81,7 @@ impl ResponseReader {
             let found = buffer.iter().skip(self.scanned).position(|byte| *byte == b'\n');
             let end = found.map_or(buffer.len(), |at| self.scanned + at);
             if self.consumed + end > MAX_RESPONSE_SIZE {
-                return Err("its answer has no end");
+                return Err("the reply of the remote server is too long");
             }
             if found.is_none() {
                 self.scanned = end;
@@ -109,7 +109,11 @@ impl ResponseReader {
     /// Adds a line to the current reply and returns whether it was the last line.
     fn add_line(&mut self, line: &str) -> Result<bool, &'static str> {
         let Some((code, rest)) = split_code(line) else {
-            return if self.seen_code { Ok(false) } else { Err("it does not speak SMTP") };
+            return if self.seen_code {
+                Ok(false)
+            } else {
+                Err("the remote server sent an invalid SMTP reply")
+            };
         };
         self.seen_code = true;
         if self.lines.is_empty() {

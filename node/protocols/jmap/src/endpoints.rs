@@ -58,7 +58,7 @@ async fn require_cluster_level(
     next: Next,
 ) -> Response {
     if stores.level() < MIN_LEVEL_JMAP && request.extensions().get::<Identity>().is_some() {
-        let detail = "some nodes run a program that knows no JMAP: update them all";
+        let detail = "JMAP is not available until all nodes are updated";
         return problem_response(StatusCode::SERVICE_UNAVAILABLE, detail);
     }
     next.run(request).await

@@ -109,16 +109,17 @@ impl From<CalendarError> for MethodError {
     fn from(error: CalendarError) -> Self {
         match error {
             // The folder was deleted after it was looked up, so the client is asked to retry.
-            CalendarError::Refused(Refusal::NoSuchFolder) => {
-                Self::new("serverUnavailable", "try again")
-            }
+            CalendarError::Refused(Refusal::NoSuchFolder) => Self::new(
+                "serverUnavailable",
+                "the folder was deleted during the request; try again",
+            ),
             CalendarError::Refused(refusal) => refusal.into(),
             CalendarError::LimitExceeded => {
-                Self::new("requestTooLarge", "the answer would be too large")
+                Self::new("requestTooLarge", "the response would be too large")
             }
             other => {
-                tracing::info!(target: "mail", reason = ?other, "a calendar request has to come again");
-                Self::new("serverUnavailable", "the mailbox cannot be reached at the moment")
+                tracing::info!(target: "mail", reason = ?other, "JMAP calendar request failed temporarily");
+                Self::new("serverUnavailable", "the mailbox is temporarily unavailable")
             }
         }
     }
@@ -128,7 +129,7 @@ impl From<CalendarError> for SetError {
     fn from(error: CalendarError) -> Self {
         match error {
             CalendarError::Refused(Refusal::UidConflict(_)) => {
-                Self::invalid_property("uid", "Another one in this folder has the same UID.")
+                Self::invalid_property("uid", "Another item in this folder has the same UID.")
             }
             CalendarError::Refused(refusal) => refusal.into(),
             CalendarError::Invalid(reason) if reason.precondition().starts_with("max-") => {
@@ -136,13 +137,15 @@ impl From<CalendarError> for SetError {
             }
             CalendarError::Invalid(reason) => Self::new("invalidProperties", reason.to_string()),
             CalendarError::Scheduling(reason) => Self::forbidden(reason.to_string()),
-            CalendarError::UnsupportedKind => Self::forbidden("This folder keeps other things."),
+            CalendarError::UnsupportedKind => {
+                Self::forbidden("This folder cannot store this type of item.")
+            }
             CalendarError::Private(_) => {
-                Self::forbidden("Only its owner can change what is private.")
+                Self::forbidden("Only the owner can change a private item.")
             }
-            CalendarError::NotDelegate => {
-                Self::forbidden("You may not write to people in the owner's name.")
-            }
+            CalendarError::NotDelegate => Self::forbidden(
+                "You are not allowed to send invitations or responses on behalf of the owner.",
+            ),
             CalendarError::SendDenied(reason) | CalendarError::BookingConflict(reason) => {
                 Self::forbidden(reason)
             }
@@ -150,7 +153,7 @@ impl From<CalendarError> for SetError {
                 Self::forbidden(CalendarError::ORGANIZER_NOT_OWNER_TEXT)
             }
             CalendarError::LimitExceeded => {
-                Self::new("tooLarge", "This is more than is kept here.")
+                Self::new("tooLarge", "The item exceeds a storage limit.")
             }
             later @ CalendarError::Transient(_) => MethodError::from(later).into(),
         }
@@ -170,6 +173,8 @@ fn require_access(
 ) -> Result<(), SetError> {
     match view.allows(access) {
         true => Ok(()),
-        false => Err(SetError::forbidden("The owner of this folder has not given you that right.")),
+        false => Err(SetError::forbidden(
+            "The owner of this folder has not given you permission to do this.",
+        )),
     }
 }

@@ -190,13 +190,15 @@ async fn no_query_changes(_: &mut MethodCall, _: Object) -> MethodResult {
 }
 
 fn singleton_error() -> SetError {
-    SetError::new("singleton", "there is one, and it is only changed")
+    SetError::new("singleton", "the object is a singleton and can only be updated")
 }
 
 /// Rejects a patch or a new record that has a property outside `properties`.
 fn check_properties(properties: &[&str], record: &Object) -> Result<(), SetError> {
     match record.keys().find(|name| !properties.contains(&name.as_str())) {
-        Some(other) => Err(SetError::invalid_property(other, "there is no such property to set")),
+        Some(other) => {
+            Err(SetError::invalid_property(other, "the property is unknown or cannot be set"))
+        }
         None => Ok(()),
     }
 }
@@ -205,7 +207,9 @@ fn check_properties(properties: &[&str], record: &Object) -> Result<(), SetError
 fn string_property<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetError> {
     match record.get(name) {
         None | Some(Value::Null) => Ok(""),
-        Some(value) => value.as_str().ok_or_else(|| SetError::invalid_property(name, "is no text")),
+        Some(value) => value
+            .as_str()
+            .ok_or_else(|| SetError::invalid_property(name, "the value must be a string")),
     }
 }
 

@@ -68,7 +68,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Viewer {
         let (identity, client) = (parts.extensions.get::<Identity>(), parts.extensions.get());
         match identity.zip(client) {
             Some((identity, client)) => Ok(Self { identity: identity.clone(), client: *client }),
-            None => Err(problem_response(StatusCode::UNAUTHORIZED, "sign on first")),
+            None => Err(problem_response(StatusCode::UNAUTHORIZED, "authentication required")),
         }
     }
 }

@@ -113,7 +113,7 @@ impl SmtpContext {
         refused: ConnectionLimitError,
     ) {
         metrics::counter!("posthouse_smtp_refused_connections_total").increment(1);
-        tracing::debug!(target: "security", %refused, "connection refused");
+        tracing::debug!(target: "security", %refused, "connection rejected");
         let tls = (mode == ListenerMode::SubmissionTls).then_some(self.mta.tls());
         let mut line = Vec::new();
         Reply::TooManyConnections.write(&mut line);

@@ -32,12 +32,14 @@ pub enum CalendarError {
 
 impl CalendarError {
     /// The message that users see for [`Self::OrganizerNotOwner`].
-    pub const ORGANIZER_NOT_OWNER_TEXT: &str = "In this calendar only its owner can invite people. \
-                                  Use your own calendar, or name the owner as the organiser.";
+    pub const ORGANIZER_NOT_OWNER_TEXT: &str = "Only the owner of this calendar can send invitations from it. Use your own calendar, \
+         or set the owner as the organiser.";
 
     /// Returns the error for a write that still conflicts after [`crate::MAX_ATTEMPTS`] attempts.
     pub fn contended() -> Self {
-        Self::Transient("others change the same object all the time".to_owned())
+        Self::Transient(
+            "the update repeatedly conflicted with other changes to the item".to_owned(),
+        )
     }
 }
 

@@ -70,7 +70,7 @@ impl CalendarService {
         let (mailbox, folder) = (view.mailbox(), view.folder.id);
         let request = Request::Objects { mailbox, folder, selector, after, content };
         let Response::Objects { mut objects, more } = self.request(request).await? else {
-            return Err(CalendarError::Transient("another answer than was asked for".to_owned()));
+            return Err(CalendarError::Transient("unexpected response from the store".to_owned()));
         };
         let last = objects.last().filter(|_| more).map(|last| last.row.name.clone());
         objects.retain(|object| view.is_visible(object));

@@ -98,7 +98,7 @@ fn main() {
     read_corpus(Path::new(&folder), &mut HashSet::new(), &mut all);
     let spam = all.iter().filter(|mail| mail.is_spam).count();
     println!("{} good, {spam} spam, read in {:.0?}\n", all.len() - spam, begin.elapsed());
-    println!("| learnt | judged by | good mail called spam | spam missed |");
+    println!("| trained | classified by | false positives | false negatives |");
     println!("| --- | --- | ---: | ---: |");
     for (title, share, limit) in
         [("80 %", 0.8, [usize::MAX; 2]), ("400 good, 200 spam", 0.5, [400, 200])]

@@ -306,7 +306,7 @@ impl Trainer {
             return;
         }
         if let Err(error) = directory.change(actor(), Change::All(changes)).await {
-            tracing::debug!(target: "debug", %error, "something was not learnt");
+            tracing::debug!(target: "debug", %error, "Bayes training failed");
         }
     }
 }

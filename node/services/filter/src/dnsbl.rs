@@ -123,18 +123,20 @@ impl DnsblClient {
     ) -> bool {
         let (must_be_listed, must_not_be_listed) = kind.test_entries();
         let problem = match lookup(dns, must_not_be_listed, zone, deadline).await {
-            DnsblResponse::Listed => {
-                Some("it lists what no list has: it was given up, or lists everybody")
-            }
-            DnsblResponse::Inconclusive => {
-                Some("it does not answer this server: it may want a key, or no public resolver")
-            }
+            DnsblResponse::Listed => Some(
+                "it lists the test entry that must never be listed, so it may have been shut \
+                     down",
+            ),
+            DnsblResponse::Inconclusive => Some(
+                "it does not answer queries from this server; it may require an access key \
+                     or block public resolvers",
+            ),
             DnsblResponse::NotListed => {
                 match (kind, lookup(dns, must_be_listed, zone, deadline).await) {
                     (
                         DnsblKind::Addresses,
                         DnsblResponse::NotListed | DnsblResponse::Inconclusive,
-                    ) => Some("it does not have what every list has"),
+                    ) => Some("it does not list the standard test entry"),
                     _ => None,
                 }
             }
@@ -144,7 +146,7 @@ impl DnsblClient {
             return false;
         }
         if let Some(why) = problem {
-            tracing::warn!(target: "warning", list = zone, why, "a DNS list is not used");
+            tracing::warn!(target: "warning", list = zone, why, "DNSBL failed its health check and is not in use");
         }
         let problem = problem.map(str::to_owned);
         let is_healthy = problem.is_none();

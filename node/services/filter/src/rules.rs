@@ -53,5 +53,5 @@ pub fn network_group_references(directory: &Directory, name: &str) -> Vec<String
     let mut lists = owners.filter_map(|owner| sender_list(directory, owner).ok());
     let is_listed = lists.any(|list| list.allow.iter().chain(&list.block).any(names));
     let rules = rules.into_iter().map(|rule| format!("the mail rule {:?}", rule.name));
-    rules.chain(is_listed.then(|| "a list of senders".to_owned())).collect()
+    rules.chain(is_listed.then(|| "an allow or block list".to_owned())).collect()
 }

@@ -90,9 +90,7 @@ pub(crate) async fn query_scanner(
         ScannerProtocol::Clamd => clamav::scan(stream, request.message).await,
         ScannerProtocol::Icap => icap::scan(scanner, stream, request.message).await,
         ScannerProtocol::Milter => milter::scan(stream, request).await,
-        ScannerProtocol::Rspamd | ScannerProtocol::Spamd => {
-            Err("it is no virus scanner".to_owned())
-        }
+        ScannerProtocol::Rspamd | ScannerProtocol::Spamd => Err("not a virus scanner".to_owned()),
     }
 }
 
@@ -110,7 +108,7 @@ impl Scanners {
         if let Some(result) = self.cached_result(&hash) {
             return result;
         }
-        let mut reason = String::from("no scanner is set");
+        let mut reason = String::from("no virus scanner is configured");
         let mut is_slow = false;
         for (at, scanner) in scanners.iter().enumerate() {
             // The remaining time is divided, so that a scanner that hangs leaves time for the
@@ -127,7 +125,7 @@ impl Scanners {
                 Ok(Err(error)) => reason = format!("{scanner}: {error}"),
                 Err(_) => {
                     is_slow = true;
-                    reason = format!("{scanner}: it takes too long");
+                    reason = format!("{scanner}: timed out");
                 }
             }
         }

@@ -76,68 +76,68 @@ macro_rules! rules {
 }
 
 rules! {
-    "known-sender" -50 "Somebody here has written to this sender, and the sender is proven."
+    "known-sender" -50 "The sender is authenticated, and a local user has sent mail to this address."
         |f| f.inputs.is_known_correspondent && f.sender.authenticated_domain().is_some();
-    "policy-reject" 60 "It does not come from the domain that it shows, which wants such mail refused."
+    "policy-reject" 60 "The message fails DMARC, and the policy of the From domain is reject."
         |f| f.fails_dmarc_with(DmarcPolicy::Reject);
-    "policy-quarantine" 40 "It does not come from the domain that it shows, which wants such mail set aside."
+    "policy-quarantine" 40 "The message fails DMARC, and the policy of the From domain is quarantine."
         |f| f.fails_dmarc_with(DmarcPolicy::Quarantine);
-    "forged-colleague" 60 "It shows an address of ours, and nobody who signed on has sent it."
+    "forged-colleague" 60 "The From address is local, but the message was not sent by an authenticated user."
         |f| f.is_forged() && !f.is_via_signed_list();
-    "colleague-by-list" 30 "It shows an address of ours, and comes by a mailing list that has signed it."
+    "colleague-by-list" 30 "The From address is local, and the message comes from a mailing list that signed it."
         |f| f.is_forged() && f.is_via_signed_list();
-    "spf-fail" 20 "The domain of the sender says that this host may not send for it."
+    "spf-fail" 20 "The SPF record of the sender domain does not authorise the sending server (fail)."
         |f| f.sender.spf.outcome == AuthResult::Fail && !f.has_signature();
-    "spf-softfail" 8 "The domain of the sender doubts that this host may send for it."
+    "spf-softfail" 8 "The SPF record of the sender domain marks the sending server as probably unauthorised (softfail)."
         |f| f.sender.spf.outcome == AuthResult::SoftFail && !f.has_signature();
-    "unproven" 15 "Nothing proves who has sent it."
+    "unproven" 15 "Neither SPF nor DKIM authenticates the sender."
         |f| matches!(f.sender.spf.outcome, AuthResult::None | AuthResult::Neutral | AuthResult::PermError) && !f.has_signature();
-    "named-like-colleague" 30 "It has the name of a colleague and an address outside."
+    "named-like-colleague" 30 "The display name is that of a local user, but the address is external."
         |f| f.inputs.impersonates_colleague;
-    "other-address-in-name" 25 "The name shown is another address than that of the sender."
+    "other-address-in-name" 25 "The display name contains an address that differs from the sender's."
         |f| f.from.iter().any(has_address_in_display_name);
-    "several-authors" 20 "It names several senders of different domains."
+    "several-authors" 20 "The From field lists addresses in different domains."
         |f| f.from.iter().filter_map(|one| one.host.as_deref()).any(|host| Some(host) != f.author_host());
-    "reply-elsewhere" 10 "Answers go to another domain than that of the sender."
+    "reply-elsewhere" 10 "The Reply-To address is in a different domain from the From address."
         |f| !f.is_list && f.reply_to.iter().any(|to| to.host.as_deref().is_some_and(|host| !is_same_organisation(host, f.author_host())));
-    "no-sender" 20 "It names no sender."
+    "no-sender" 20 "The message has no From address."
         |f| f.from.iter().all(|one| one.host.is_none());
-    "helo-address" 15 "The sending host gives an address or nothing for its name."
+    "helo-address" 15 "The HELO name of the sending server is an IP address or is not fully qualified."
         |f| !f.connection.helo.contains('.') || f.connection.helo.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-    "helo-ours" 40 "The sending host pretends to be this one."
+    "helo-ours" 40 "The sending server uses this server's name in HELO."
         |f| f.connection.helo.eq_ignore_ascii_case(f.connection.host);
-    "no-date" 8 "It has no date."
+    "no-date" 8 "The message has no Date field."
         |f| !f.has_date;
-    "no-id" 5 "It has no Message-ID."
+    "no-id" 5 "The message has no Message-ID field."
         |f| !f.has_id;
-    "loud-subject" 8 "Its subject is in capitals."
+    "loud-subject" 8 "The subject is all capitals."
         |f| f.subject.chars().filter(|c| c.is_alphabetic()).count() > 10 && !f.subject.chars().any(char::is_lowercase)
             && f.subject.chars().any(char::is_uppercase);
-    "false-link" 30 "The text of a link names another host than the one that it leads to."
+    "false-link" 30 "The text of a link shows a different host from the link target."
         |f| f.html.has_deceptive_link;
-    "link-to-address" 15 "A link leads to a bare address."
+    "link-to-address" 15 "A link points to an IP address."
         |f| f.html.has_ip_link;
-    "hidden-text" 15 "It has text that is not shown."
+    "hidden-text" 15 "The message contains hidden text."
         |f| f.html.has_hidden_text;
-    "only-image" 10 "It has pictures and hardly any text."
+    "only-image" 10 "The message contains images and very little text."
         |f| f.html.images > 0 && f.html.letters < 100;
-    "listed" 30 "A list of addresses that send spam has this one."
+    "listed" 30 "The sending IP address is listed in a DNSBL."
         |f| f.inputs.dnsbl_hits == 1;
-    "listed-twice" 60 "Several lists of addresses that send spam have this one."
+    "listed-twice" 60 "The sending IP address is listed in several DNSBLs."
         |f| f.inputs.dnsbl_hits > 1;
-    "link-listed" 40 "A list of hosts in spam has one that a link leads to."
+    "link-listed" 40 "A link points to a host that is listed in a URI block list."
         |f| f.inputs.uri_dnsbl_hits > 0;
-    "words-sure" 60 "Its words are those of mail that people here have called spam."
+    "words-sure" 60 "The Bayes filter rates the message as almost certainly spam."
         |f| f.inputs.bayes_probability.is_some_and(|words| words >= 0.99);
-    "words-likely" 45 "Many of its words are those of mail that people here have called spam."
+    "words-likely" 45 "The Bayes filter rates the message as probably spam."
         |f| f.inputs.bayes_probability.is_some_and(|words| (0.9..0.99).contains(&words));
-    "words-good" -30 "Its words are those of mail that people here want."
+    "words-good" -30 "The Bayes filter rates the message as legitimate."
         |f| f.inputs.bayes_probability.is_some_and(|words| words <= 0.05);
 }
 
 /// Returns all rules as a Markdown table for the guide.
 pub fn rules_markdown() -> String {
-    let mut out = String::from("| rule | points | it holds if |\n| --- | ---: | --- |\n");
+    let mut out = String::from("| Rule | Score | Description |\n| --- | ---: | --- |\n");
     for Rule { name, points, text, .. } in RULES {
         out += &format!("| `{name}` | {} | {text} |\n", format_points(*points));
     }
@@ -449,7 +449,7 @@ mod tests {
             );
             return std::fs::write(path, new).unwrap();
         }
-        assert_eq!(table, rules_markdown(), "UPDATE_GUIDE=1 writes it anew");
+        assert_eq!(table, rules_markdown(), "UPDATE_GUIDE=1 regenerates the table");
     }
 
     #[test]

@@ -99,8 +99,9 @@ impl Verdict {
         let FilterResults { mut reasons, list_match, mail_rules, attachment, virus, trapped } =
             results;
         let rated = mail_rules.scores.into_iter();
-        reasons
-            .extend(rated.map(|(name, points)| RuleHit::custom(name, points, "A rule of yours.")));
+        reasons.extend(
+            rated.map(|(name, points)| RuleHit::custom(name, points, "A custom rule matched.")),
+        );
         let points = reasons.iter().map(|reason| reason.points).sum();
         let rule = |decision| match &mail_rules.decided {
             Some((name, decided)) if *decided == decision => Some(DecidedBy::Rule(name.clone())),
@@ -196,13 +197,13 @@ impl DecidedBy {
     /// Returns a one-sentence explanation for an administrator.
     pub fn explanation(&self) -> String {
         match self {
-            Self::SpamScore => "The sum of the rules has decided.".to_owned(),
-            Self::DmarcPolicy(domain) => format!("{domain} says that it has not sent this."),
-            Self::SenderList => "The sender is on a list of yours.".to_owned(),
-            Self::Rule(name) => format!("Your rule {name:?} has decided."),
-            Self::Attachment(name) => format!("The attachment {name:?} has decided."),
-            Self::Virus(name) => format!("A virus scanner has found {name}."),
-            Self::SpamTrap => "It was written to an address that nobody has.".to_owned(),
+            Self::SpamScore => "The spam score determined the result.".to_owned(),
+            Self::DmarcPolicy(domain) => format!("The message fails the DMARC policy of {domain}."),
+            Self::SenderList => "The sender is on an allow or block list.".to_owned(),
+            Self::Rule(name) => format!("The custom rule {name:?} determined the result."),
+            Self::Attachment(name) => format!("The attachment {name:?} determined the result."),
+            Self::Virus(name) => format!("A virus scanner detected {name}."),
+            Self::SpamTrap => "The message was sent to a spam trap address.".to_owned(),
         }
     }
 }

@@ -69,7 +69,7 @@ impl StoredVerdict {
             match tenths(value) {
                 Some(points) => {
                     let text = spam_score::rule_description(name)
-                        .unwrap_or("A rule or a filter of the company.");
+                        .unwrap_or("A rule or filter of your organisation matched.");
                     found.reasons.push(RuleHit::custom(name, points, text));
                 }
                 None if name == "by" => found.decided_by = parse_decided_by(value),
@@ -99,8 +99,12 @@ impl StoredVerdict {
     /// the organisation, so that the recipient does not mistake them for personal ones.
     pub fn explanation(&self) -> String {
         match &self.decided_by {
-            DecidedBy::SenderList => "The sender is on a list of the company.".to_owned(),
-            DecidedBy::Rule(name) => format!("The company's rule {name:?} has decided."),
+            DecidedBy::SenderList => {
+                "The sender is on an allow or block list of your organisation.".to_owned()
+            }
+            DecidedBy::Rule(name) => {
+                format!("Your organisation's rule {name:?} determined the result.")
+            }
             other => other.explanation(),
         }
     }

@@ -36,9 +36,9 @@ impl fmt::Display for ActivityLogAction<'_> {
             Self::Forwarded => f.write_str("Forwarded"),
             Self::Deleted => f.write_str("Deleted"),
             Self::MovedTo(folder) => write!(f, "Moved to {folder}"),
-            Self::MovedOut => f.write_str("Took out"),
+            Self::MovedOut => f.write_str("Moved to another mailbox"),
             Self::FolderRenamed { from, to } => write!(f, "Renamed the folder {from} to {to}"),
-            Self::FolderDeleted(name) => write!(f, "Removed the folder {name}"),
+            Self::FolderDeleted(name) => write!(f, "Deleted the folder {name}"),
         }
     }
 }

@@ -15,7 +15,7 @@ pub(crate) fn is_local(directory: &Directory, domain: &str) -> bool {
 pub(crate) fn parse_remote(text: &str) -> Option<Address> {
     let address = Address::parse(text).map(|path| path.address);
     if address.is_none() {
-        tracing::warn!(target: "warning", address = ?text, "an alias names an address that cannot be used");
+        tracing::warn!(target: "warning", address = ?text, "an alias has an invalid target address");
     }
     address
 }

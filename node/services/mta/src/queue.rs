@@ -244,11 +244,11 @@ async fn start_due(context: &Arc<QueueContext>, store: &Store, tasks: &TaskTrack
         let entries = match store.request(Request::Spool { after, limit: PAGE_SIZE, due }).await {
             Ok(Response::Spool(entries)) => entries,
             Ok(other) => {
-                tracing::error!(target: "error", ?other, "the spool cannot be listed");
+                tracing::error!(target: "error", ?other, "cannot list the queue");
                 return;
             }
             Err(error) => {
-                tracing::warn!(target: "warning", %error, "the spool cannot be listed");
+                tracing::warn!(target: "warning", %error, "cannot list the queue");
                 return;
             }
         };

@@ -100,7 +100,7 @@ impl OutboundLimiter {
         {
             return Err(Reply::SendingLocked.into());
         }
-        Err(Rejection::new(Reply::OutboundLimitExceeded, format!("{limit} are allowed")))
+        Err(Rejection::new(Reply::OutboundLimitExceeded, format!("the limit is {limit}")))
     }
 
     /// Counts a forward by a Sieve script, once per `delivery`, and returns whether it is allowed.
@@ -205,7 +205,7 @@ impl OutboundLimiter {
     }
 
     async fn change(&self, change: Change) -> Result<(), ChangeError> {
-        self.directory.change(Actor::System("mail to outside".to_owned()), change).await
+        self.directory.change(Actor::System("outbound rate limit".to_owned()), change).await
     }
 
     /// Locks the account for sending, at most once per window, so that an unlocked account is not
@@ -216,20 +216,27 @@ impl OutboundLimiter {
         }
         let name = self.name(window.account);
         let lock = sending_lock::set_locked(window.account, true, self.env.clock.now());
-        let audit = Change::Audit(format!("locked mail of {name} to outside"));
+        let audit = Change::Audit(format!("locked {name} for sending to external recipients"));
         if self.change(Change::All(vec![lock, audit])).await.is_err() {
             return false;
         }
-        tracing::warn!(target: "security", user = ?name, "mail to outside is locked: was the password stolen?");
+        tracing::warn!(target: "security", user = ?name, "account locked for sending to external recipients; the password may be compromised");
         let text = format!(
-            "{name} has tried to write to {} recipients outside within {}. The account can no longer write to outside; \
-             it still gets mail, and can write to colleagues.\n\n\
-             The password is probably stolen. An administrator sets a new one, ends the sessions, looks at the queue and at the mail rules \
-             of the account, and then ends the lock: posthouse user unlock {name}",
+            "{name} tried to send mail to {} external recipients within {}. The account is now \
+             locked for sending to external recipients. It can still receive mail and send to \
+             internal recipients.\n\n\
+             The password is probably compromised. An administrator should set a new password, \
+             end the account's sessions, check the queue and the account's mail rules, and then \
+             unlock the account: posthouse user unlock {name}",
             limit * LOCK_FACTOR,
             window.span(),
         );
-        self.notify(window.account, &format!("Mail of {name} to outside is locked"), &text).await;
+        self.notify(
+            window.account,
+            &format!("{name} is locked for sending to external recipients"),
+            &text,
+        )
+        .await;
         true
     }
 
@@ -239,18 +246,25 @@ impl OutboundLimiter {
         if window.counter == FORWARDED {
             return self.notify_forward_limit_reached(window, limit, &name).await;
         }
-        tracing::warn!(target: "security", user = ?name, limit, "too many recipients outside: was the password stolen?");
+        tracing::warn!(target: "security", user = ?name, limit, "external recipient limit reached; the password may be compromised");
         if self.claim_once(RateWindow { counter: "told", ..window }, 0).await != Ok(true) {
             return;
         }
         let text = format!(
-            "{name} has written to {limit} recipients outside within {} and can write to no more until that time is over.\n\n\
-             If nobody there sends a newsletter, the password may be stolen: set a new one, and end the sessions.\n\
-             If the mail is wanted, an administrator can raise smtp.outside_recipients_hourly or smtp.outside_recipients_daily.",
+            "{name} has sent mail to {limit} external recipients within {} and cannot send to \
+             more until that period ends.\n\n\
+             If this is not intended bulk mail, such as a newsletter, the password may be \
+             compromised. Set a new password and end the account's sessions.\n\
+             If the mail is legitimate, an administrator can raise \
+             smtp.external_recipients_hourly or smtp.external_recipients_daily.",
             window.span(),
         );
-        self.notify(window.account, &format!("{name} writes to many recipients outside"), &text)
-            .await;
+        self.notify(
+            window.account,
+            &format!("{name} has reached the external recipient limit"),
+            &text,
+        )
+        .await;
     }
 
     /// Notifies the user and the administrators, once per window, that the forwarding limit was
@@ -259,16 +273,18 @@ impl OutboundLimiter {
         if self.claim_once(RateWindow { counter: "told of rules", ..window }, 0).await != Ok(true) {
             return;
         }
-        tracing::warn!(target: "security", user = ?name, limit, "mail rules pass on too much to outside");
+        tracing::warn!(target: "security", user = ?name, limit, "external forwarding limit reached by mail rules");
         let text = format!(
-            "The mail rules of {name} have passed on {limit} messages to outside within {}. Further ones stay in the mailbox until \
-             that time is over.\n\n\
-             If the mail is wanted, an administrator can raise smtp.outside_recipients_hourly or smtp.outside_recipients_daily.",
+            "The mail rules of {name} have forwarded {limit} messages to external recipients \
+             within {}. Until that period ends, further messages stay in the mailbox and are not \
+             forwarded.\n\n\
+             If the mail is legitimate, an administrator can raise \
+             smtp.external_recipients_hourly or smtp.external_recipients_daily.",
             window.span(),
         );
         self.notify(
             window.account,
-            &format!("Mail rules of {name} pass on much to outside"),
+            &format!("Mail rules of {name} have reached the external forwarding limit"),
             &text,
         )
         .await;
@@ -306,7 +322,7 @@ impl OutboundLimiter {
         };
         let store = self.stores.store_of(MailboxId(account.0));
         if let Err(error) = self.stores.request_in(store, request).await {
-            tracing::warn!(target: "warning", %error, subject, "nobody is told");
+            tracing::warn!(target: "warning", %error, subject, "cannot send the rate limit notification");
         }
     }
 }

@@ -263,7 +263,7 @@ impl MessageTracker {
         let table = match TrackingDb::open(&path) {
             Ok(table) => table,
             Err(error) => {
-                tracing::warn!(target: "warning", %error, "the history of messages begins anew");
+                tracing::warn!(target: "warning", %error, "cannot open the message tracking database; creating a new one");
                 let _ = std::fs::remove_file(&path);
                 TrackingDb::open(&path).map_err(|error| error.to_string())?
             }
@@ -294,8 +294,8 @@ impl MessageTracker {
         for mailbox in mailboxes {
             let Some(folder) = placing.list_override(directory, *mailbox) else { continue };
             let junk = folder == FolderUse::Junk;
-            let adverb = if junk { "never" } else { "always" };
-            let text = format!("The owner of the mailbox {adverb} wants mail of this sender.");
+            let list = if junk { "block" } else { "allow" };
+            let text = format!("The sender is on the mailbox owner's {list} list.");
             let event = TrackingEvent::for_mailbox(directory, *mailbox, delivery_ref);
             self.record(TrackingEvent { what: EventKind::Sorted, junk, text, ..event });
         }
@@ -322,7 +322,7 @@ impl MessageTracker {
     /// first. This call blocks.
     pub fn find(&self, search: &TrackingQuery) -> Vec<TrackingEvent> {
         self.reader.lock().find(search).unwrap_or_else(|error| {
-            tracing::warn!(target: "warning", %error, "the history of messages cannot be read");
+            tracing::warn!(target: "warning", %error, "cannot read the message tracking database");
             Vec::new()
         })
     }
@@ -354,7 +354,7 @@ fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>) {
         // The tokens are written first, so that they are available as soon as the event is visible.
         let written = table.write_tokens(&tokens).and_then(|()| table.write(&events));
         if let Err(error) = written.and_then(|()| table.write_reports(&reports)) {
-            tracing::warn!(target: "warning", %error, "the history of messages cannot be written");
+            tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
         }
     }
 }

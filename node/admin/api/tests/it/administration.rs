@@ -818,7 +818,7 @@ async fn network_group_used_by_mail_rules_cannot_be_removed() {
     assert_eq!(put("mail-rules", rules).await.status, StatusCode::OK);
     let refused = client.send("DELETE", "/api/v1/networks/them", None).await.text();
     assert!(
-        refused.contains("the mail rule") && refused.contains("a list of senders"),
+        refused.contains("the mail rule") && refused.contains("an allow or block list"),
         "{refused}"
     );
 }

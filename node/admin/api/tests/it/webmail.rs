@@ -199,7 +199,7 @@ async fn forbidden_rules_are_rejected_but_out_of_office_is_allowed() {
         |to: &str| json!({"rules": [{"name": "on", "actions": [{"do": "forward", "with": to}]}]});
     set(&mut admin, "appearance", json!({"forward_outside": false})).await;
     let refused = put(&mut anna, "session/rules", rules("pal@far.test")).await;
-    assert!(refused.status == 422 && refused.text().contains("outside"), "{}", refused.text());
+    assert!(refused.status == 422 && refused.text().contains("external"), "{}", refused.text());
     set(&mut anna, "session/rules", rules("ben@example.test")).await;
     set(&mut admin, "appearance", json!({"rules": false})).await;
     assert_eq!(put(&mut anna, "session/rules", rules("carl@example.test")).await.status, 422);

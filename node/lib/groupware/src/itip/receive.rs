@@ -37,26 +37,26 @@ pub enum ReceiveResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IgnoreReason {
     /// The method only informs or proposes, as PUBLISH and COUNTER do.
-    #[error("This kind of message is only shown.")]
+    #[error("This type of scheduling message is not processed automatically.")]
     DisplayOnly,
     #[error("There is no event in the message, or it has no UID.")]
     NoEvent,
-    #[error("It was not sent by the organiser of the event.")]
+    #[error("The message was not sent by the organiser of the event.")]
     NotTheOrganizer,
     /// The reply comes from an address that is not an attendee.
-    #[error("The answer comes from somebody who is not invited.")]
+    #[error("The response is from a sender who is not an attendee.")]
     NotInvited,
     /// The event or instance is not in the calendar.
     #[error("The event is not in the calendar.")]
     UnknownEvent,
     /// A newer message has already been applied.
-    #[error("The calendar has a newer version of the event already.")]
+    #[error("The calendar already has a newer version of the event.")]
     Outdated,
     /// The message is a duplicate or changes nothing.
-    #[error("The calendar says the same already.")]
+    #[error("The calendar is already up to date.")]
     Unchanged,
     /// The object has reached its limit of overrides.
-    #[error("The event has more exceptions than a calendar can keep.")]
+    #[error("The event has more exceptions than a calendar can store.")]
     TooManyOverrides,
 }
 

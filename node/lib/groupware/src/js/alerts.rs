@@ -76,7 +76,7 @@ fn update_alarm(alarm: &mut IcalCst<'_>, old: &Value, new: &Value) -> ValueResul
     if old["trigger"] == *trigger {
     } else if trigger["when"].is_null() {
         let before =
-            parse_duration(text(&trigger["offset"])?).ok_or("needs an offset such as -PT15M")?;
+            parse_duration(text(&trigger["offset"])?).ok_or("must be an offset such as -PT15M")?;
         let related = if trigger["relativeTo"] == "end" { "END" } else { "" };
         alarm.replace_property("TRIGGER", &[("RELATED", related)], &format_offset(before));
     } else {

@@ -98,7 +98,7 @@ pub fn new_card(uid: &str, record: &Value, now: i64) -> Result<Vec<u8>, Property
     }
     let text = tree.to_bytes();
     update_card(
-        &in_property("uid", Card::parse(&text).map_err(|_| "cannot be written"))?,
+        &in_property("uid", Card::parse(&text).map_err(|_| "cannot be serialised"))?,
         record,
         now,
     )

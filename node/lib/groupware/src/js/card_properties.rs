@@ -128,7 +128,10 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
         },
         write: |line, old, new| {
             rename_for_kind(line, (old, new), ("birth", "BDAY"), "ANNIVERSARY");
-            set_value(line, format_date(&new["date"]).ok_or("needs a month and a day, or a year")?);
+            set_value(
+                line,
+                format_date(&new["date"]).ok_or("must have a month and a day, or a year")?,
+            );
             Ok(())
         },
     },
@@ -195,7 +198,7 @@ fn rename_for_kind(
 }
 
 fn write_text(line: &mut IcalLine<'_>, value: &Value) -> ValueResult {
-    set_value(line, escape_text(value.as_str().ok_or("needs a text")?));
+    set_value(line, escape_text(value.as_str().ok_or("must be a string")?));
     Ok(())
 }
 

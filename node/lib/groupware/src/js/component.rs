@@ -214,7 +214,7 @@ impl ValueType {
             Self::Integer(_) if value.is_null() => Ok(String::new()),
             Self::Integer(max) => {
                 let number = value.as_u64().filter(|number| number <= max);
-                number.map(|number| number.to_string()).ok_or("is out of its range")
+                number.map(|number| number.to_string()).ok_or("is out of range")
             }
         }
     }

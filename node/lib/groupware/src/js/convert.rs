@@ -20,13 +20,13 @@ const TOO_MANY: &str = "has too many entries";
 
 /// Returns a string value, or an empty string for null.
 pub(super) fn text(value: &Value) -> ValueResult<&str> {
-    if value.is_null() { Ok("") } else { value.as_str().ok_or("needs a text") }
+    if value.is_null() { Ok("") } else { value.as_str().ok_or("must be a string") }
 }
 
 /// Returns a string that is safe to write without escaping.
 pub(super) fn uri(value: &Value) -> ValueResult<&str> {
     let is_plain = |uri: &&str| !uri.is_empty() && !uri.contains(char::is_control);
-    value.as_str().filter(is_plain).ok_or("needs an address in one line")
+    value.as_str().filter(is_plain).ok_or("must be an address on a single line")
 }
 
 pub(super) fn entries(value: &Value) -> ValueResult<Vec<(&str, &Value)>> {
@@ -34,7 +34,7 @@ pub(super) fn entries(value: &Value) -> ValueResult<Vec<(&str, &Value)>> {
         Value::Null => Ok(Vec::new()),
         Value::Object(all) if all.len() > MAX_ENTRIES => Err(TOO_MANY),
         Value::Object(all) => Ok(all.iter().map(|(key, value)| (key.as_str(), value)).collect()),
-        _ => Err("needs an object"),
+        _ => Err("must be an object"),
     }
 }
 
@@ -43,7 +43,7 @@ pub(super) fn list(value: &Value) -> ValueResult<&[Value]> {
         Value::Null => Ok(&[]),
         Value::Array(all) if all.len() > MAX_ENTRIES => Err(TOO_MANY),
         Value::Array(all) => Ok(all),
-        _ => Err("needs a list"),
+        _ => Err("must be an array"),
     }
 }
 
@@ -80,7 +80,7 @@ pub(super) fn read_enum(mapping: EnumMapping, word: &str) -> Option<&'static str
 /// Returns the iCalendar or vCard equivalent of an enumeration value, or an empty string for null.
 pub(super) fn write_enum(mapping: EnumMapping, value: &Value) -> ValueResult<&'static str> {
     let found = mapping.iter().find(|(mapped, _)| value == *mapped).map(|(_, word)| *word);
-    found.or(value.is_null().then_some("")).ok_or("has a value that is not known")
+    found.or(value.is_null().then_some("")).ok_or("has an unknown value")
 }
 
 /// Splits a raw value at each unescaped `separator`.
@@ -231,7 +231,7 @@ pub(super) fn write_jsprops(
         }
         in_property(
             name,
-            is_unmapped(name, mapped).then_some(()).ok_or("is no name of a property"),
+            is_unmapped(name, mapped).then_some(()).ok_or("is not a valid property name"),
         )?;
         let mut line = IcalLine::text(JSPROP, escape_text(&value.to_string()));
         set_parameter(&mut line, "JSPTR", name);

@@ -71,7 +71,7 @@ pub fn new_entry(
     let text = tree.to_bytes();
     let calendar = Calendar::parse(&text).ok();
     let entry = calendar.as_ref().and_then(|calendar| CalendarEntry::new(calendar, zones));
-    in_property("uid", entry.ok_or("cannot be written"))?.update(record, now)
+    in_property("uid", entry.ok_or("cannot be serialised"))?.update(record, now)
 }
 
 impl<'c> CalendarEntry<'c> {
@@ -221,7 +221,7 @@ impl<'c> CalendarEntry<'c> {
         if differs("recurrenceRule") || is_format_changed && !rule["until"].is_null() {
             let line = match rule {
                 Value::Null => Ok(String::new()),
-                _ if !self.has_master() => Err("belongs to a series that is not here"),
+                _ if !self.has_master() => Err("belongs to a series that is not stored here"),
                 rule => rule::write(rule, &TimeFormat::from_record(record, zones)?, zones),
             };
             set_or_remove(part, "RRULE", &in_property("recurrenceRule", line)?);

@@ -61,15 +61,19 @@ fn parse_overrides(overrides: &Value) -> ValueResult<BTreeMap<i64, RequestedOver
         all => all
             .as_object()
             .filter(|all| all.len() <= MAX_INSTANCES)
-            .ok_or("needs an object of dates")?,
+            .ok_or("must be an object with dates as keys")?,
     };
     let mut found = BTreeMap::new();
     for (key, patch) in all {
-        let key = parse_local_time(key).ok_or("needs keys such as 2026-03-23T09:00:00")?;
+        let key = parse_local_time(key).ok_or("must have keys such as 2026-03-23T09:00:00")?;
         let is_included = patch["excluded"] != true;
         found.insert(
             key,
-            (key, Some(patch.as_object().ok_or("needs patches")?).filter(|_| is_included)),
+            (
+                key,
+                Some(patch.as_object().ok_or("must have patch objects as values")?)
+                    .filter(|_| is_included),
+            ),
         );
     }
     Ok(found)
@@ -129,14 +133,17 @@ impl CalendarEntry<'_> {
         let written = Calendar::parse(&text).ok();
         let after =
             written.as_ref().and_then(|written| CalendarEntry::new(written, self.reader.zones));
-        let after = in_property(NAME, after.ok_or("makes it too large"))?;
+        let after = in_property(NAME, after.ok_or("makes the item too large"))?;
         let mut dates = in_property(NAME, parse_overrides(&new[NAME]))?;
         let is_changed = |at: String| old[NAME][&at] != new[NAME][&at];
         if dates
             .keys()
             .any(|key| self.is_this_and_future(*key) && is_changed(format_local_time(*key)))
         {
-            return in_property(NAME, Err("changes a date that all later ones follow"));
+            return in_property(
+                NAME,
+                Err("changes an occurrence that also applies to all later occurrences"),
+            );
         }
         let start = |record: &Value| read_local_time(&record["start"]).ok().flatten().unwrap_or(0);
         if start(old) != start(new) && old[NAME] == new[NAME] && self.has_master() {
@@ -148,7 +155,7 @@ impl CalendarEntry<'_> {
             dates.values().filter(|(_, patch)| patch.is_some_and(|all| !all.is_empty())).count();
         let count = patched.max(self.overrides_by_key.len());
         if count > MAX_COMPONENTS || count * series.to_string().len() > 3 * MAX_SIZE {
-            return in_property(NAME, Err("makes it too large"));
+            return in_property(NAME, Err("makes the item too large"));
         }
         if let Some(part) =
             component_at(&mut calendar.tree, self.base.0).filter(|_| self.has_master())

@@ -59,7 +59,7 @@ fn normalise_address(value: &Value) -> ValueResult<String> {
     let line = IcalLine::text("", uri(value)?);
     let is_mail = Property(&line).value().to_ascii_lowercase().starts_with("mailto:");
     match email_address(Property(&line)) {
-        None if is_mail => Err("names somebody by what is no mail address"),
+        None if is_mail => Err("has a participant without a valid email address"),
         _ => Ok(calendar_address(Property(&line))),
     }
 }

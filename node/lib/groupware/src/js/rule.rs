@@ -26,7 +26,7 @@ const LIST_PARTS: [(&str, &str); 7] = [
     ("bySecond", "BYSECOND"),
     ("bySetPosition", "BYSETPOS"),
 ];
-const INVALID_RULE: &str = "is no rule that calendars understand";
+const INVALID_RULE: &str = "is not a valid recurrence rule";
 
 pub(super) fn read(line: &str, time_format: &TimeFormat, zones: &TimeZones) -> Option<Value> {
     let until = rrule::parse_rule(line, &time_format.base, zones)?.until;
@@ -97,7 +97,7 @@ pub(super) fn write(
     parts.push(("BYDAY", each("byDay", &day)?));
     if let Some(until) = read_local_time(&rule["until"])? {
         if !rule["count"].is_null() {
-            return Err("has either a count or an end");
+            return Err("must not have both count and until");
         }
         let until = match &time_format.base {
             TimeBase::Floating if time_format.is_date => {

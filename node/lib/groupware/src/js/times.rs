@@ -61,14 +61,16 @@ pub fn format_local_time(local: i64) -> String {
 pub(super) fn read_local_time(value: &Value) -> ValueResult<Option<i64>> {
     match text(value)? {
         "" => Ok(None),
-        text => parse_local_time(text).map(Some).ok_or("needs a time such as 2026-03-23T09:00:00"),
+        text => {
+            parse_local_time(text).map(Some).ok_or("must be a time such as 2026-03-23T09:00:00")
+        }
     }
 }
 
 pub(super) fn read_utc_time(value: &Value) -> ValueResult<i64> {
     let time =
         text(value)?.strip_suffix('Z').and_then(|time| parse_local_time(time.split('.').next()?));
-    time.ok_or("needs a time such as 2026-03-23T09:00:00Z")
+    time.ok_or("must be a time such as 2026-03-23T09:00:00Z")
 }
 
 /// Returns the value of a UTC property in seconds since the Unix epoch.
@@ -127,7 +129,7 @@ impl TimeFormat {
                 let zone = zones
                     .by_name(name)
                     .filter(|zone| zone.is_iana() && zone.display_name() == name);
-                zone.map(TimeBase::Zone).ok_or("is no zone of the IANA database")
+                zone.map(TimeBase::Zone).ok_or("is not an IANA time zone")
             }
         });
         Ok(Self { base: in_property("timeZone", base)?, is_date })
@@ -224,7 +226,7 @@ pub(super) fn write(
     if is_task {
         let due = in_property("due", read_local_time(&new["due"]))?;
         if due.is_some() && due < start {
-            return in_property("due", Err("lies before the start"));
+            return in_property("due", Err("is before the start"));
         }
         if due.is_some() || start.is_none() {
             part.remove_property("DURATION");
@@ -260,7 +262,7 @@ fn read_duration(value: &Value) -> ValueResult<EventDuration> {
     let found = found.filter(|(days, seconds)| *days >= 0 && *seconds >= 0);
     found
         .map(|(days, seconds)| EventDuration { days, seconds })
-        .ok_or("needs a duration such as PT1H")
+        .ok_or("must be a duration such as PT1H")
 }
 
 /// Derives `start` and `duration` from `utcStart` and `utcEnd`, if the record has them.
@@ -284,7 +286,7 @@ pub fn apply_utc_times(record: &mut Value, zones: &TimeZones) -> Result<(), Prop
             read_local_time(&record["start"]).and_then(|at| at.ok_or("is missing")),
         )?;
         let seconds = end - time_format.base.to_utc(start, zones);
-        in_property("utcEnd", (seconds >= 0).then_some(()).ok_or("lies before the start"))?;
+        in_property("utcEnd", (seconds >= 0).then_some(()).ok_or("is before the start"))?;
         record["duration"] = json!(format_duration(match time_format.is_date {
             true => EventDuration { days: (seconds + DAY / 2) / DAY, seconds: 0 },
             false => EventDuration { days: 0, seconds },

@@ -21,10 +21,19 @@ impl RequestError {
     /// Returns the error as a problem details object (RFC 7807).
     pub fn to_problem_details(&self, status: u16) -> Value {
         let (kind, detail) = match self {
-            Self::NotJson => ("notJSON", "the request is not JSON, or not called so".to_owned()),
+            Self::NotJson => (
+                "notJSON",
+                "the request is not valid JSON, or its Content-Type is not application/json"
+                    .to_owned(),
+            ),
             Self::NotRequest(reason) => ("notRequest", reason.clone()),
-            Self::UnknownCapability(name) => ("unknownCapability", format!("{name} is not known")),
-            Self::Limit(name) => ("limit", format!("beyond {name}: the session names its value")),
+            Self::UnknownCapability(name) => {
+                ("unknownCapability", format!("unknown capability {name}"))
+            }
+            Self::Limit(name) => (
+                "limit",
+                format!("the request exceeds {name}; see the session object for the limit"),
+            ),
         };
         let kind = format!("urn:ietf:params:jmap:error:{kind}");
         let mut problem = json!({ "type": kind, "status": status, "detail": detail });

@@ -10,7 +10,7 @@ pub fn parse_patch(patch: &Object) -> Result<Vec<(Vec<String>, &Value)>, SetErro
         patch.iter().map(|(path, value)| (parse_pointer(path), value)).collect();
     paths.sort_by(|one, other| one.0.cmp(&other.0));
     match paths.windows(2).find(|pair| pair[1].0.starts_with(&pair[0].0)) {
-        Some(pair) => Err(invalid_patch(&pair[0].0, "is changed twice")),
+        Some(pair) => Err(invalid_patch(&pair[0].0, "is patched more than once")),
         None => Ok(paths),
     }
 }
@@ -22,7 +22,8 @@ pub fn apply_patch(record: &mut Object, patch: &Object) -> Result<(), SetError> 
         let mut object = &mut *record;
         for segment in parents {
             let child = object.get_mut(segment).and_then(Value::as_object_mut);
-            object = child.ok_or_else(|| invalid_patch(&path, "does not lie in an object"))?;
+            object =
+                child.ok_or_else(|| invalid_patch(&path, "has a parent that is not an object"))?;
         }
         match value {
             Value::Null => object.remove(last),

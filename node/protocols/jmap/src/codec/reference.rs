@@ -54,10 +54,10 @@ impl MethodResponses {
             let reference = arguments.remove(&name).unwrap_or_default();
             let name = &name[1..];
             if arguments.contains_key(name) {
-                return Err(MethodError::invalid_arguments(format!("{name} is given twice")));
+                return Err(MethodError::invalid_arguments(format!("{name} is specified twice")));
             }
             let reference = ResultReference::deserialize(reference)
-                .map_err(|_| invalid_reference("is none"))?;
+                .map_err(|_| invalid_reference("is not a valid ResultReference"))?;
             arguments.insert(name.to_owned(), self.resolve_reference(&reference)?);
         }
         Ok(arguments)
@@ -67,11 +67,11 @@ impl MethodResponses {
         let first = self.responses.iter().find(|(_, _, id)| *id == reference.result_of);
         let (_, response, _) = first
             .filter(|(name, _, _)| *name == reference.name)
-            .ok_or_else(|| invalid_reference("names no earlier answer"))?;
+            .ok_or_else(|| invalid_reference("does not match an earlier response"))?;
         let path = match reference.path.strip_prefix('/') {
             Some(path) => parse_pointer(path),
             None if reference.path.is_empty() => Vec::new(),
-            None => return Err(invalid_reference("has a path without a slash")),
+            None => return Err(invalid_reference("has a path that does not start with a slash")),
         };
         evaluate_pointer(response, &path, &mut self.referenced_bytes)
     }
@@ -84,7 +84,10 @@ fn evaluate_pointer(
 ) -> Result<Value, MethodError> {
     *referenced_bytes += if path.is_empty() { estimate_size(value) } else { VALUE_OVERHEAD };
     if *referenced_bytes > limits::MAX_SIZE_REQUEST {
-        return Err(MethodError::new("requestTooLarge", "references copy too much"));
+        return Err(MethodError::new(
+            "requestTooLarge",
+            "the result references copy too much data",
+        ));
     }
     let Some((segment, rest)) = path.split_first() else { return Ok(value.clone()) };
     let child = match value {
@@ -103,7 +106,7 @@ fn evaluate_pointer(
         _ => None,
     };
     evaluate_pointer(
-        child.ok_or_else(|| invalid_reference("has a path that leads nowhere"))?,
+        child.ok_or_else(|| invalid_reference("has a path that does not resolve"))?,
         rest,
         referenced_bytes,
     )

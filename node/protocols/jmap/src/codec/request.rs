@@ -62,7 +62,7 @@ impl Request {
         let value: serde_json::Value =
             serde_json::from_slice(bytes).map_err(|_| RequestError::NotJson)?;
         if !value.is_object() {
-            return Err(RequestError::NotRequest("a request is an object".to_owned()));
+            return Err(RequestError::NotRequest("the request must be a JSON object".to_owned()));
         }
         let raw = RawRequest::deserialize(value)
             .map_err(|error| RequestError::NotRequest(error.to_string()))?;

@@ -13,7 +13,7 @@ pub fn parse_arguments<T: DeserializeOwned>(arguments: &Object) -> Result<T, Met
 }
 
 fn too_large(max: usize, what: &str) -> MethodError {
-    MethodError::new("requestTooLarge", format!("at most {max} {what} in one call"))
+    MethodError::new("requestTooLarge", format!("at most {max} {what} are allowed in one call"))
 }
 
 /// The arguments of `/get`.
@@ -51,9 +51,7 @@ impl GetRequest {
     /// Fails if a requested property is not in `known`.
     pub fn check_properties(&self, known: &[&str]) -> Result<(), MethodError> {
         match self.properties.iter().flatten().find(|one| !known.contains(&one.as_str())) {
-            Some(other) => {
-                Err(MethodError::invalid_arguments(format!("there is no property {other}")))
-            }
+            Some(other) => Err(MethodError::invalid_arguments(format!("unknown property {other}"))),
             None => Ok(()),
         }
     }
@@ -99,7 +97,7 @@ impl ChangesRequest {
     pub fn parse(arguments: &Object) -> Result<Self, MethodError> {
         let changes: Self = parse_arguments(arguments)?;
         match changes.max_changes {
-            Some(0) => Err(MethodError::invalid_arguments("maxChanges is at least 1")),
+            Some(0) => Err(MethodError::invalid_arguments("maxChanges must be at least 1")),
             _ => Ok(changes),
         }
     }

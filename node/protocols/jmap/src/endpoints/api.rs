@@ -49,7 +49,7 @@ pub(super) async fn handle_request(
     }));
     match task.await {
         Ok(response) => Json(response).into_response(),
-        Err(_) => problem_response(StatusCode::INTERNAL_SERVER_ERROR, "the request has failed"),
+        Err(_) => problem_response(StatusCode::INTERNAL_SERVER_ERROR, "the request failed"),
     }
 }
 
@@ -99,9 +99,9 @@ async fn process_request(context: Arc<JmapContext>, viewer: Viewer, request: Req
         let result = match responses.resolve(arguments) {
             Ok(arguments) if implicit_calls > 0 => call.dispatch(&name, arguments, None).await,
             _ if responses.is_full() => {
-                Err(MethodError::new("requestTooLarge", "too many answers"))
+                Err(MethodError::new("requestTooLarge", "too many responses"))
             }
-            _ if is_late => Err(MethodError::new("serverUnavailable", "it takes too long")),
+            _ if is_late => Err(MethodError::new("serverUnavailable", "the request timed out")),
             Ok(arguments) => call.dispatch(&name, arguments, Some(&using)).await,
             Err(error) => Err(error),
         };

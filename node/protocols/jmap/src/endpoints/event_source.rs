@@ -79,7 +79,7 @@ pub(super) async fn handle_event_source(
     let Some(permit) =
         context.shared.limiter.acquire(viewer.id(), EVENT_SOURCE_LIMIT, RETRY_DELAY).await
     else {
-        return problem_response(StatusCode::TOO_MANY_REQUESTS, "too many programs wait for news");
+        return problem_response(StatusCode::TOO_MANY_REQUESTS, "too many push connections");
     };
     let types = params.types.filter(|types| types != "*");
     let ping = params.ping.filter(|seconds| *seconds > 0);

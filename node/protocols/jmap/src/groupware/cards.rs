@@ -58,7 +58,7 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
         .iter()
         .any(|by| !by.is_ascending() || !["name", "name/given"].contains(&by.property.as_str()))
     {
-        return Err(MethodError::new("unsupportedSort", "cards are in the order of their names"));
+        return Err(MethodError::new("unsupportedSort", "cards can be sorted only by name"));
     }
     let views = call.folder_views(RecordKind::Card).await?;
     let state = call.record_state(&views, RecordKind::Card).await?.to_string();

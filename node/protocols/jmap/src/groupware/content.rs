@@ -42,7 +42,7 @@ pub(super) fn build_content(
             };
             let uid = uid.as_str().filter(is_valid);
             uid.ok_or_else(|| {
-                SetError::invalid_property("uid", "uid needs a short text in one line")
+                SetError::invalid_property("uid", "uid must be a short string on a single line")
             })?
             .to_owned()
         }
@@ -69,7 +69,7 @@ fn derive_properties(
     if requested["isDraft"] == true {
         return Err(SetError::invalid_property(
             "isDraft",
-            "There are no drafts: leave out sendSchedulingMessages.",
+            "Draft events are not supported. Omit sendSchedulingMessages instead.",
         ));
     }
     let participants = requested["participants"].as_object().filter(|all| !all.is_empty());
@@ -159,7 +159,10 @@ pub(super) fn change_content(
         let text = match (id.recurrence_id.and_then(|key| entry.instance(key)), recurrence_property)
         {
             (Some(_), Some(name)) => {
-                return Err(SetError::invalid_property(name, "A single date does not repeat."));
+                return Err(SetError::invalid_property(
+                    name,
+                    "A single occurrence cannot have its own recurrence.",
+                ));
             }
             (Some(occurrence), None) => entry.update_instance(occurrence, &new, now)?,
             (None, _) => entry.update(&new, now)?,
@@ -188,8 +191,9 @@ pub(super) fn embed_photo(entry: &mut Value, bytes: &[u8]) -> Result<(), SetErro
     let kinds: [(&[u8], &str); 4] =
         [(b"\xff\xd8\xff", "jpeg"), (b"\x89PNG", "png"), (b"GIF8", "gif"), (b"RIFF", "webp")];
     let kind = kinds.iter().find(|(start, _)| bytes.starts_with(start));
-    let (_, kind) = kind
-        .ok_or_else(|| SetError::invalid_property("media", "A photo is JPEG, PNG, GIF or WebP."))?;
+    let (_, kind) = kind.ok_or_else(|| {
+        SetError::invalid_property("media", "The photo must be a JPEG, PNG, GIF or WebP image.")
+    })?;
     entry["uri"] = json!(format!("data:image/{kind};base64,{}", STANDARD.encode(bytes)));
     Ok(())
 }

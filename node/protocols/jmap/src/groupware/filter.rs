@@ -39,15 +39,18 @@ impl<C> Filter<C> {
         }
         let Some(operator) = filter.get("operator") else {
             let one = |(name, value): (&String, &Value)| {
-                condition(name, value)
-                    .map(Self::Condition)
-                    .ok_or_else(|| unsupported(format!("{name} is not known, or not so")))
+                condition(name, value).map(Self::Condition).ok_or_else(|| {
+                    unsupported(format!("{name} is unknown or has an invalid value"))
+                })
             };
             let all = filter.iter().filter(|(_, value)| !value.is_null());
             return all.map(one).collect::<Result<_, _>>().map(Self::And);
         };
-        let invalid =
-            || MethodError::invalid_arguments("an operator is AND, OR or NOT, and has conditions");
+        let invalid = || {
+            MethodError::invalid_arguments(
+                "operator must be AND, OR or NOT, and requires conditions",
+            )
+        };
         let parts = filter.get("conditions").and_then(Value::as_array).ok_or_else(invalid)?.iter();
         let parts = parts
             .map(|part| Self::parse_node(part.as_object().ok_or_else(invalid)?, condition, count));

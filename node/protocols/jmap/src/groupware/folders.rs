@@ -164,7 +164,7 @@ async fn find_folder(
     id: &str,
 ) -> Result<CollectionView, SetError> {
     if id == GAL_ID && call.has_gal(kind) {
-        return Err(SetError::forbidden("The company's address book is made of its directory."));
+        return Err(SetError::forbidden("The global address list is read-only."));
     }
     call.find_view(&call.folder_views(kind).await?, id).cloned().ok_or_else(SetError::not_found)
 }
@@ -235,7 +235,7 @@ fn changed_properties(
 
 async fn create(call: &MethodCall, kind: RecordKind, requested: Value) -> Result<Value, SetError> {
     if !call.account.is_own() {
-        return Err(SetError::forbidden("Only its owner makes folders in a mailbox."));
+        return Err(SetError::forbidden("Only the owner of a mailbox can create folders in it."));
     }
     let mut properties =
         changed_properties(call, kind, None, &json!({ "name": false }), &requested)?;
@@ -314,9 +314,10 @@ async fn update(
 fn require_native_kind(view: &CollectionView, kind: RecordKind) -> Result<(), SetError> {
     match view.folder.purpose == kind.folder_use() {
         true => Ok(()),
-        false => {
-            Err(SetError::forbidden("It keeps other things too. Do this where they are shown."))
-        }
+        false => Err(SetError::forbidden(
+            "The folder also stores other types of item. Change it where its main type is \
+                 shown.",
+        )),
     }
 }
 
@@ -328,7 +329,7 @@ async fn destroy(
 ) -> Result<(), SetError> {
     let view = find_folder(call, kind, id).await?;
     if view.access.is_some() {
-        return Err(SetError::forbidden("Only its owner can remove a folder."));
+        return Err(SetError::forbidden("Only the owner can delete a folder."));
     }
     require_native_kind(&view, kind)?;
     if view.folder.exists > 0 && !remove_contents {
@@ -337,7 +338,7 @@ async fn destroy(
             RecordKind::Card => "addressBookHasContents",
             RecordKind::Task | RecordKind::Note => "folderHasContents",
         };
-        return Err(SetError::new(refusal, "It is not empty."));
+        return Err(SetError::new(refusal, "The folder is not empty."));
     }
     Ok(call.context.calendar_service.delete_folder(&call.viewer.identity.account, &view).await?)
 }

@@ -27,9 +27,11 @@ pub(super) async fn get_availability(call: &mut MethodCall, arguments: Object) -
     let span = parse_date(&request.utc_start).zip(parse_date(&request.utc_end));
     let span = span.filter(|(from, to)| from <= to).map(|(from, to)| TimeRange { from, to });
     let span = span.ok_or_else(|| {
-        MethodError::invalid_arguments("utcStart and utcEnd are dates, in this order")
+        MethodError::invalid_arguments(
+            "utcStart and utcEnd must be dates, and utcStart must come first",
+        )
     })?;
-    let too_large = || MethodError::new("tooLarge", "ask for a shorter time");
+    let too_large = || MethodError::new("tooLarge", "request a shorter time range");
     if span.to - span.from > MAX_FREE_BUSY_RANGE {
         return Err(too_large());
     }

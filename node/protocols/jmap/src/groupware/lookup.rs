@@ -86,7 +86,7 @@ impl MethodCall {
         };
         let zones = name.as_str().filter(|name| !name.contains('\n'));
         let zones = zones.and_then(|name| self.context.calendar_service.zones.with_default(name));
-        zones.map(Some).ok_or_else(|| MethodError::invalid_arguments("timeZone is not known"))
+        zones.map(Some).ok_or_else(|| MethodError::invalid_arguments("unknown timeZone"))
     }
 }
 

@@ -50,7 +50,8 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
         codec::parse_arguments::<ParseRequest>(&arguments)?,
         call.requested_time_zone(&arguments)?,
     );
-    let too_large = || MethodError::new("requestTooLarge", "too many files, or too large ones");
+    let too_large =
+        || MethodError::new("requestTooLarge", "too many files, or the files are too large");
     if request.blob_ids.len() > limits::MAX_OBJECTS_IN_GET
         || request.properties.as_ref().is_some_and(|all| all.len() > limits::MAX_PROPERTIES)
     {

@@ -232,7 +232,7 @@ pub(super) async fn query(
     // longer.
     if expand_recurrences && span.to - span.from > MAX_FREE_BUSY_RANGE + 3600 {
         return Err(MethodError::invalid_arguments(
-            "expandRecurrences needs after and before, at most 366 days apart",
+            "expandRecurrences requires after and before, at most 366 days apart",
         ));
     }
     let span = Some(span).filter(|span| *span != UNBOUNDED_SPAN);

@@ -26,7 +26,7 @@ use crate::{
     server::{MethodCall, MethodResult},
 };
 
-const GAL_READ_ONLY: &str = "The company's address book is made of its directory.";
+const GAL_READ_ONLY: &str = "The global address list is read-only.";
 
 /// The state of one `/set` call.
 struct SetOperation<'c> {
@@ -102,7 +102,10 @@ impl SetOperation<'_> {
         }
         let view = id.and_then(|id| self.call.find_view(views, id));
         let view = view.ok_or_else(|| {
-            SetError::invalid_property(self.kind.folder_property(), "It needs exactly one folder.")
+            SetError::invalid_property(
+                self.kind.folder_property(),
+                "The item must be in exactly one folder.",
+            )
         })?;
         require_access(view, ShareAccess::Write)?;
         Ok(view)
@@ -115,7 +118,7 @@ impl SetOperation<'_> {
             for (entry, id) in content::uploaded_photos(&mut submitted) {
                 let bytes = read_blob(self.call, self.call.resolve_id(&id)).await?;
                 let bytes = bytes.ok_or_else(|| {
-                    SetError::invalid_property("media", "There is no such upload.")
+                    SetError::invalid_property("media", "The upload does not exist.")
                 })?;
                 remaining =
                     remaining.checked_sub(bytes.len()).ok_or(CalendarError::LimitExceeded)?;
@@ -179,7 +182,7 @@ impl SetOperation<'_> {
     ) -> Result<SetError, CalendarError> {
         let other =
             self.calendar_service().fetch_batch(view, (which, false), String::new()).await?.0.pop();
-        let error = SetError::new("alreadyExists", "Another one in this folder has the same UID.");
+        let error = SetError::new("alreadyExists", "Another item in this folder has the same UID.");
         Ok(error.with(
             "existingId",
             json!(other.map(|other| RecordId::from_object(other.row.id).to_string())),
@@ -236,7 +239,10 @@ impl SetOperation<'_> {
                 .is_some_and(|unchanged_since| object.row.modseq > unchanged_since)
                 && !self.changed.contains(&id.object)
             {
-                return Err(SetError::new("stateMismatch", "Somebody else has changed it."));
+                return Err(SetError::new(
+                    "stateMismatch",
+                    "The item was changed by another request.",
+                ));
             }
             let changed = match (&patch, id.recurrence_id) {
                 (None, None) => ContentChange::default(),
@@ -280,7 +286,7 @@ impl SetOperation<'_> {
         if id.recurrence_id.is_some() || self.calendar_service().is_resource_calendar(target) {
             return Err(SetError::invalid_property(
                 self.kind.folder_property(),
-                "Single dates and bookings stay in their calendar.",
+                "Single occurrences and bookings cannot be moved to another calendar.",
             ));
         }
         let other = self

@@ -192,7 +192,7 @@ pub(super) async fn get(
         None => all_record_ids(call, &views, kind).await?,
     };
     if ids.len() > limits::MAX_OBJECTS_IN_GET {
-        return Err(MethodError::new("requestTooLarge", "there are too many: name their ids"));
+        return Err(MethodError::new("requestTooLarge", "too many records: specify their ids"));
     }
     let mut pending = BTreeMap::<_, Vec<RecordId>>::new();
     ids.iter()

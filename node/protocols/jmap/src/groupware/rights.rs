@@ -66,7 +66,7 @@ pub(super) fn share_changes(
 ) -> Result<Vec<(AccountId, Option<ShareAccess>)>, SetError> {
     let invalid = |reason| SetError::invalid_property("shareWith", reason);
     if !new.is_null() && !new.is_object() {
-        return Err(invalid("shareWith needs an object"));
+        return Err(invalid("shareWith must be an object"));
     }
     let directory = &call.context.directory;
     let visibility = directory.sharee_scope(call.viewer.identity.account.domain);
@@ -85,7 +85,9 @@ pub(super) fn share_changes(
         });
         let sharee = sharee.filter(|sharee| *sharee != call.account.owner.id);
         changes.push((
-            sharee.ok_or_else(|| invalid("It cannot be shared with somebody who is named."))?,
+            sharee.ok_or_else(|| {
+                invalid("The folder cannot be shared with one of the specified users or groups.")
+            })?,
             after,
         ));
     }

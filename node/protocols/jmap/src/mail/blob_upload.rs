@@ -42,7 +42,7 @@ pub(super) async fn upload(
     let (mut bytes, mut chunks) = (Vec::new(), body.into_data_stream());
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.map_err(|_| {
-            HttpError::Status(StatusCode::BAD_REQUEST, "the upload broke off".into())
+            HttpError::Status(StatusCode::BAD_REQUEST, "the upload was interrupted".into())
         })?;
         if bytes.len() + chunk.len() > max {
             return Err(too_large());

@@ -129,7 +129,7 @@ pub(super) async fn open_source_account(
             Err(MethodError::new("fromAccountNotFound", ""))
         }
         Ok(from) if from.account.id() == call.account.id() => {
-            Err(MethodError::invalid_arguments("it is the same account"))
+            Err(MethodError::invalid_arguments("the source and target accounts must differ"))
         }
         found => found,
     }

@@ -43,7 +43,7 @@ pub(super) async fn list_all_ids(
     let query = EmailQuery { filter, sort: Vec::new(), collapse, start, limit, total: false };
     let all = Some(mail.emails.query(query).await?.value.ids)
         .filter(|all| all.len() <= limits::MAX_OBJECTS_IN_GET);
-    all.ok_or_else(|| MethodError::new("requestTooLarge", "there are too many: name them"))
+    all.ok_or_else(|| MethodError::new("requestTooLarge", "too many emails: specify their ids"))
 }
 
 pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {

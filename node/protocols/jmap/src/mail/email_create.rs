@@ -109,14 +109,17 @@ impl EmailSetOperation {
         match self.mail.rights.access(folder) {
             None => return Err(no_such_folder()),
             Some(access) if access < ShareAccess::Write => {
-                return Err(SetError::forbidden("you may not add to this folder"));
+                return Err(SetError::forbidden(
+                    "you do not have permission to add messages to this folder",
+                ));
             }
             Some(_) => {}
         }
         let received = match given("receivedAt") {
             Value::Null => received.unwrap_or_else(|| call.context.env.clock.now()),
-            date => parse_timestamp(date)
-                .ok_or_else(|| SetError::invalid_property("receivedAt", "it is no date"))?,
+            date => parse_timestamp(date).ok_or_else(|| {
+                SetError::invalid_property("receivedAt", "the value must be a date")
+            })?,
         };
         Ok(NewEmail {
             folder,
@@ -150,7 +153,8 @@ impl EmailSetOperation {
         email: &Object,
     ) -> Result<Value, SetError> {
         let (context, max) = (&call.context, max_message_size(&call.context));
-        let too_large = || SetError::new("tooLarge", format!("a message has at most {max} bytes"));
+        let too_large =
+            || SetError::new("tooLarge", format!("the message exceeds the limit of {max} bytes"));
         let (new, submitted) = (self.prepare_email(call, email, None)?, email.clone());
         let draft =
             run_blocking(context, &call.viewer, move || Draft::parse(&submitted, max)).await??;
@@ -205,10 +209,10 @@ impl EmailSetOperation {
         let id = email.get("blobId").and_then(Value::as_str).unwrap_or_default();
         let bytes = blobs::read(&self.mail, id)
             .await?
-            .ok_or_else(|| SetError::invalid_property("blobId", "there is no such blob"))?;
+            .ok_or_else(|| SetError::invalid_property("blobId", "the blob does not exist"))?;
         let new = self.prepare_email(call, email, last_received_time(&bytes))?;
         if !looks_like_message(&bytes) {
-            return Err(SetError::new("invalidEmail", "it has no header"));
+            return Err(SetError::new("invalidEmail", "the message has no header"));
         }
         self.add(new, bytes).await
     }
@@ -223,7 +227,7 @@ impl EmailSetOperation {
         let id = email
             .get("id")
             .and_then(Value::as_str)
-            .ok_or_else(|| SetError::invalid_property("id", "which email?"))?;
+            .ok_or_else(|| SetError::invalid_property("id", "the email id is required"))?;
         let original = from.email(call.resolve_id(id)).await?.ok_or_else(SetError::not_found)?;
         let mut new = self.prepare_email(call, email, Some(original.received))?;
         if !email.contains_key("keywords") {
@@ -238,15 +242,15 @@ fn check_properties(email: &Object, source: &str) -> Result<(), SetError> {
     let other = email
         .keys()
         .find(|name| ![source, "mailboxIds", "keywords", "receivedAt"].contains(&name.as_str()));
-    other.map_or(Ok(()), |name| Err(SetError::invalid_property(name, "it cannot be set")))
+    other.map_or(Ok(()), |name| Err(SetError::invalid_property(name, "the property cannot be set")))
 }
 
 pub(super) fn no_such_folder() -> SetError {
-    SetError::invalid_property("mailboxIds", "there is no such folder")
+    SetError::invalid_property("mailboxIds", "the folder does not exist")
 }
 
 pub(super) fn too_many_folders() -> SetError {
-    SetError::new("tooManyMailboxes", "a message is in one folder")
+    SetError::new("tooManyMailboxes", "a message can be in only one folder")
 }
 
 /// Returns the folder that `mailboxIds` specifies. An email is in exactly one folder.
@@ -255,7 +259,7 @@ pub(super) fn parse_single_folder(call: &MethodCall, ids: &Value) -> Result<Fold
     match all.map(|all| all.keys().collect::<Vec<_>>()).as_deref() {
         Some([id]) => ids::parse_folder(call.resolve_id(id)).ok_or_else(no_such_folder),
         Some([_, ..]) => Err(too_many_folders()),
-        _ => Err(SetError::invalid_property("mailboxIds", "a message is in a folder")),
+        _ => Err(SetError::invalid_property("mailboxIds", "a message must be in a folder")),
     }
 }
 

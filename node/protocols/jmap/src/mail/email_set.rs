@@ -94,9 +94,11 @@ fn to_set_error(error: EditError) -> SetError {
     match error {
         EditError::NotFound => SetError::not_found(),
         EditError::NoSuchFolder => no_such_folder(),
-        EditError::Forbidden => SetError::forbidden("you may only read this folder"),
+        EditError::Forbidden => SetError::forbidden("you have read-only access to this folder"),
         EditError::InvalidKeywords => keywords::too_many(),
-        EditError::UidsExhausted => SetError::new("overQuota", "the folder takes no more messages"),
+        EditError::UidsExhausted => {
+            SetError::new("overQuota", "the folder cannot hold more messages")
+        }
     }
 }
 
@@ -136,21 +138,23 @@ fn parse_edit(
             }
             (["id"], _) if *value == ids::email(id) => {}
             (["keywords" | "mailboxIds", _, _, ..], _) => {
-                return Err(SetError::new("invalidPatch", "it does not lie in an object"));
+                return Err(SetError::new(
+                    "invalidPatch",
+                    "the parent of the patched path is not an object",
+                ));
             }
             (path, _) => {
                 return Err(SetError::invalid_property(
                     path.first().unwrap_or(&""),
-                    "it cannot be changed so",
+                    "the property cannot be changed in this way",
                 ));
             }
         }
     }
     if let Some(mut folders) = folders {
-        to =
-            Some(folders.pop_first().ok_or_else(|| {
-                SetError::invalid_property("mailboxIds", "a message is in a folder")
-            })?);
+        to = Some(folders.pop_first().ok_or_else(|| {
+            SetError::invalid_property("mailboxIds", "a message must be in a folder")
+        })?);
         if !folders.is_empty() {
             return Err(too_many_folders());
         }

@@ -52,8 +52,9 @@ fn parse_node(
             .collect::<Result<Vec<_>, _>>()?;
         return Ok(if all.len() == 1 { all.remove(0) } else { EmailFilter::And(all) });
     };
-    let invalid =
-        || MethodError::invalid_arguments("an operator is AND, OR or NOT, and has conditions");
+    let invalid = || {
+        MethodError::invalid_arguments("operator must be AND, OR or NOT, and requires conditions")
+    };
     let all = filter.get("conditions").and_then(Value::as_array).ok_or_else(invalid)?;
     let all = all.iter().map(|one| parse_node(call, one.as_object().ok_or_else(invalid)?, count));
     let all = all.collect::<Result<_, _>>()?;
@@ -117,7 +118,7 @@ fn parse_condition(
         _ => {
             return Err(MethodError::new(
                 "unsupportedFilter",
-                format!("there is no condition {name}"),
+                format!("unknown filter condition {name}"),
             ));
         }
     };
@@ -127,14 +128,14 @@ fn parse_condition(
 pub(super) fn parse_sort(sort: &[Comparator]) -> Result<Vec<EmailComparator>, MethodError> {
     let unsupported = |what: &str| MethodError::new("unsupportedSort", what);
     if sort.len() > EmailQuery::MAX_COMPARATORS {
-        return Err(unsupported("too many keys"));
+        return Err(unsupported("too many sort keys"));
     }
     let order = |one: &Comparator| {
         let keyword = || {
             one.keyword
                 .as_deref()
                 .and_then(keywords::parse)
-                .ok_or_else(|| MethodError::invalid_arguments("which keyword?"))
+                .ok_or_else(|| MethodError::invalid_arguments("the keyword is required"))
         };
         let by = match one.property.as_str() {
             "receivedAt" => EmailSortProperty::Received,

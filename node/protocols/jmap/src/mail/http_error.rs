@@ -22,7 +22,7 @@ impl HttpError {
     /// Returns the 404 error. It is identical for resources that do not exist and for resources
     /// that are not shared.
     pub(super) fn not_found() -> Self {
-        Self::Status(StatusCode::NOT_FOUND, "there is no such thing".into())
+        Self::Status(StatusCode::NOT_FOUND, "not found".into())
     }
 }
 
@@ -62,6 +62,6 @@ pub(super) async fn acquire_permit(
         .acquire(viewer.id(), (operation, limits::MAX_CONCURRENT), PERMIT_TIMEOUT)
         .await;
     permit.ok_or_else(|| {
-        HttpError::Status(StatusCode::TOO_MANY_REQUESTS, format!("too many {operation} at once"))
+        HttpError::Status(StatusCode::TOO_MANY_REQUESTS, format!("too many concurrent {operation}"))
     })
 }

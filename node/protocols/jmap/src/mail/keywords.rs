@@ -35,7 +35,10 @@ pub(super) fn add(flags: &mut Flags, word: &str) -> Result<(), SetError> {
 }
 
 pub(super) fn too_many() -> SetError {
-    SetError::new("tooManyKeywords", format!("at most {} keywords", Flags::MAX_KEYWORDS))
+    SetError::new(
+        "tooManyKeywords",
+        format!("at most {} keywords are allowed", Flags::MAX_KEYWORDS),
+    )
 }
 
 /// Converts the complete `keywords` property to flags.
@@ -46,7 +49,12 @@ pub(super) fn to_flags(keywords: &Value) -> Result<Flags, SetError> {
         Value::Object(all) if all.values().all(|value| *value == true) => {
             all.keys().try_for_each(|word| add(&mut flags, word))?;
         }
-        _ => return Err(SetError::invalid_property("keywords", "each keyword is true")),
+        _ => {
+            return Err(SetError::invalid_property(
+                "keywords",
+                "each keyword must have the value true",
+            ));
+        }
     }
     Ok(flags)
 }

@@ -31,7 +31,7 @@ impl From<MailboxError> for MethodError {
             MailboxError::Refused(refusal) => refusal.into(),
             MailboxError::Failed(error) => error.into(),
             MailboxError::UnexpectedResponse => {
-                Self::new("serverFail", "another answer than was asked for")
+                Self::new("serverFail", "unexpected response from the store")
             }
         }
     }

@@ -151,7 +151,7 @@ fn compare(one: &Value, other: &Value, sort: &[Comparator]) -> Ordering {
 }
 
 fn matches(record: &Value, filter: &Value, count: &mut usize) -> Result<bool, MethodError> {
-    let invalid = || MethodError::invalid_arguments("this is no filter");
+    let invalid = || MethodError::invalid_arguments("invalid filter");
     *count += 1;
     if *count > MAX_CONDITIONS {
         return Err(MethodError::new("unsupportedFilter", "too many conditions"));
@@ -183,7 +183,7 @@ fn matches(record: &Value, filter: &Value, count: &mut usize) -> Result<bool, Me
             _ => {
                 return Err(MethodError::new(
                     "unsupportedFilter",
-                    format!("there is no condition {name}"),
+                    format!("unknown filter condition {name}"),
                 ));
             }
         };

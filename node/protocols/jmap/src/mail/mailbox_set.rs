@@ -76,7 +76,7 @@ pub(super) async fn set(call: &mut MethodCall, all: Object) -> MethodResult {
 }
 
 fn forbidden() -> SetError {
-    SetError::forbidden("you may not do that here: ask whoever manages the folder")
+    SetError::forbidden("permission denied: ask the folder's owner or manager for access")
 }
 
 fn require(is_allowed: bool) -> Result<(), SetError> {
@@ -119,7 +119,7 @@ impl FolderTree {
     /// Returns the folder that `parentId` specifies, or `None` for the top level. The viewer must
     /// be allowed to create a folder there.
     fn parent(&self, call: &MethodCall, id: &Value) -> Result<Option<&Folder>, SetError> {
-        let missing = || SetError::invalid_property("parentId", "there is no such folder");
+        let missing = || SetError::invalid_property("parentId", "the folder does not exist");
         let find = || id.as_str().and_then(|id| self.folder(call.resolve_id(id)));
         let parent = if id.is_null() { None } else { Some(find().ok_or_else(missing)?) };
         require(self.mail.account.may_create_in(parent)).map(|()| parent)
@@ -135,7 +135,7 @@ impl FolderTree {
         {
             return Err(SetError::invalid_property(
                 "name",
-                format!("a name has 1 to {MAX_NAME_LEN} bytes, and no /"),
+                format!("the name must be 1 to {MAX_NAME_LEN} bytes long and must not contain /"),
             ));
         }
         let name = match parent.or(self.mail.account.owner.is_public().then_some(PUBLIC_FOLDERS)) {
@@ -144,7 +144,7 @@ impl FolderTree {
             None => name,
         };
         if name.split('/').count() > MAX_DEPTH {
-            return Err(SetError::invalid_property("parentId", "it lies too deep"));
+            return Err(SetError::invalid_property("parentId", "the folder is nested too deeply"));
         }
         match self.folders.iter().find(|one| one.folder.name == name) {
             Some(one) => {
@@ -199,7 +199,7 @@ impl FolderTree {
     async fn create(&self, call: &MethodCall, new: &Object) -> Result<FolderId, SetError> {
         let known = ["name", "parentId", "role", "sortOrder", "isSubscribed", "shareWith"];
         if let Some(other) = new.keys().find(|name| !known.contains(&name.as_str())) {
-            return Err(SetError::invalid_property(other, "it cannot be set"));
+            return Err(SetError::invalid_property(other, "the property cannot be set"));
         }
         let (mail, given) = (&self.mail, |name: &str| new.get(name).unwrap_or(&Value::Null));
         let parent = self.parent(call, given("parentId"))?;
@@ -215,7 +215,7 @@ impl FolderTree {
                 None => {
                     return Err(SetError::invalid_property(
                         "role",
-                        "there is no such role, or another folder has it",
+                        "the role is unknown, or another folder has it",
                     ));
                 }
             };
@@ -261,7 +261,7 @@ impl FolderTree {
             .chain(new.keys())
             .find(|name| is_changed(name) && !mutable.contains(&name.as_str()))
         {
-            return Err(SetError::invalid_property(immutable, "it cannot be changed"));
+            return Err(SetError::invalid_property(immutable, "the property cannot be changed"));
         }
         let subscribed = parse_subscribed(now("isSubscribed"))?;
         let mut shares = Vec::new();
@@ -299,12 +299,15 @@ impl FolderTree {
         name: &Value,
     ) -> Result<String, SetError> {
         if folder.purpose == FolderUse::Inbox {
-            return Err(SetError::forbidden("the inbox stays where it is"));
+            return Err(SetError::forbidden("the Inbox cannot be renamed, moved or deleted"));
         }
         if parent.is_some_and(|parent| {
             parent.id == folder.id || is_descendant(&parent.name, &folder.name)
         }) {
-            return Err(SetError::invalid_property("parentId", "a folder cannot lie below itself"));
+            return Err(SetError::invalid_property(
+                "parentId",
+                "a folder cannot be moved into itself or its subfolders",
+            ));
         }
         let MailAccount { account, context, .. } = &self.mail;
         let all = account.all_folders(&context.stores).await.map_err(MethodError::from)?;
@@ -322,7 +325,7 @@ impl FolderTree {
         let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
         require(mail.account.may_manage(folder))?;
         if folder.purpose == FolderUse::Inbox {
-            return Err(SetError::forbidden("the inbox stays where it is"));
+            return Err(SetError::forbidden("the Inbox cannot be renamed, moved or deleted"));
         }
         if self.folders.iter().any(|one| is_descendant(&one.folder.name, &folder.name)) {
             return Err(has_child_error());
@@ -333,7 +336,7 @@ impl FolderTree {
         let now = now.iter().map(|one| &one.folder).find(|now| now.id == folder.id);
         let folder = now.ok_or_else(SetError::not_found)?;
         if folder.exists > folder.deleted && !remove_emails {
-            return Err(SetError::new("mailboxHasEmail", "there are messages in it"));
+            return Err(SetError::new("mailboxHasEmail", "the folder contains messages"));
         }
         let (mailbox, name) = (mail.account.mailbox(), folder.name.clone());
         self.store_request(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
@@ -351,16 +354,15 @@ impl FolderTree {
 }
 
 fn parse_subscribed(value: &Value) -> Result<bool, SetError> {
-    value
-        .as_bool()
-        .or(value.is_null().then_some(true))
-        .ok_or_else(|| SetError::invalid_property("isSubscribed", "it is true or false"))
+    value.as_bool().or(value.is_null().then_some(true)).ok_or_else(|| {
+        SetError::invalid_property("isSubscribed", "the value must be true or false")
+    })
 }
 
 fn already_exists() -> SetError {
-    SetError::new("alreadyExists", "there is a folder of this name")
+    SetError::new("alreadyExists", "a folder with this name already exists")
 }
 
 fn has_child_error() -> SetError {
-    SetError::new("mailboxHasChild", "there are folders below it")
+    SetError::new("mailboxHasChild", "the folder has subfolders")
 }

@@ -48,8 +48,9 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
     let query = EmailQuery {
         filter: filter::parse(call, filter.as_ref())?,
         sort: filter::parse_sort(&sort)?,
-        collapse: collapse
-            .ok_or_else(|| MethodError::invalid_arguments("collapseThreads is true or false"))?,
+        collapse: collapse.ok_or_else(|| {
+            MethodError::invalid_arguments("collapseThreads must be true or false")
+        })?,
         start,
         limit: window.max_ids() as u32,
         total: window.wants_total(),

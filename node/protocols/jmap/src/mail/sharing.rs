@@ -51,7 +51,11 @@ pub(super) fn parse_share_with(
     let all = match share_with {
         Value::Null => return Ok(requested),
         Value::Object(all) if all.len() <= Share::MAX => all,
-        _ => return Err(invalid("it names too many, or nobody: use a group")),
+        _ => {
+            return Err(invalid(
+                "shareWith is not an object or has too many entries: share with a group instead",
+            ));
+        }
     };
     for (id, rights) in all {
         let resolved = JmapAccount::parse_id(id).and_then(|sharee| {
@@ -67,11 +71,13 @@ pub(super) fn parse_share_with(
         });
         let sharee = resolved
             .filter(|sharee| *sharee != mail.account.owner.id)
-            .ok_or_else(|| invalid("there is no such colleague"))?;
+            .ok_or_else(|| invalid("the user or group does not exist"))?;
         let mut level = None;
-        for (name, granted) in rights.as_object().ok_or_else(|| invalid("rights are an object"))? {
+        for (name, granted) in
+            rights.as_object().ok_or_else(|| invalid("the rights must be an object"))?
+        {
             let right = RIGHTS.iter().find(|(existing, _)| existing == name).zip(granted.as_bool());
-            let ((_, needs), granted) = right.ok_or_else(|| invalid("there is no such right"))?;
+            let ((_, needs), granted) = right.ok_or_else(|| invalid("unknown right"))?;
             level = level.max(needs.filter(|_| granted));
         }
         requested.extend(level.map(|level| (sharee, level)));

@@ -68,19 +68,20 @@ impl Envelope {
         let until = match [HOLD_FOR, HOLD_UNTIL].map(|name| self.mail_from.parameter(name)) {
             [None, None] => return Ok(None),
             [Some(seconds), None] => {
-                let seconds: u32 = seconds.parse().map_err(|_| invalid("HOLDFOR is seconds"))?;
+                let seconds: u32 =
+                    seconds.parse().map_err(|_| invalid("HOLDFOR must be a number of seconds"))?;
                 now.0 + u64::from(seconds) * 1000
             }
             [None, Some(date)] => {
-                let at =
-                    parse_date(date).ok_or_else(|| invalid("HOLDUNTIL is a date of RFC 3339"))?;
+                let at = parse_date(date)
+                    .ok_or_else(|| invalid("HOLDUNTIL must be an RFC 3339 date"))?;
                 u64::try_from(at).unwrap_or(0) * 1000
             }
-            [Some(_), Some(_)] => return Err(invalid("HOLDFOR or HOLDUNTIL, not both")),
+            [Some(_), Some(_)] => return Err(invalid("HOLDFOR and HOLDUNTIL cannot be combined")),
         };
         if until > now.0 + MAX_DELAY_SECONDS * 1000 {
             return Err(invalid(&format!(
-                "a message is held for {MAX_DELAY_SECONDS} seconds at most"
+                "a message can be scheduled at most {MAX_DELAY_SECONDS} seconds ahead"
             )));
         }
         Ok((until > now.0).then_some(Timestamp(until)))

@@ -184,13 +184,13 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
     new.remove("email");
     validate(&new)?;
     if !is_address(&address) {
-        return Err(SetError::invalid_property("email", "is no address"));
+        return Err(SetError::invalid_property("email", "the value is not a valid email address"));
     }
     let is_allowed = |author: AccountId| call.account.is_own() || author == call.account.owner.id;
     if !author_of(directory, user, &address).is_some_and(is_allowed) {
         return Err(SetError::new(
             "forbiddenFrom",
-            format!("{address} is not an address of yours"),
+            format!("you are not allowed to send as {address}"),
         ));
     }
     // If the user may not send from an identity's address any more, the client can neither see nor
@@ -207,7 +207,7 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
     if custom_count >= MAX_CUSTOM_IDENTITIES {
         return Err(SetError::new(
             "overQuota",
-            format!("at most {MAX_CUSTOM_IDENTITIES} further identities"),
+            format!("at most {MAX_CUSTOM_IDENTITIES} additional identities are allowed"),
         ));
     }
     new.insert("email".to_owned(), json!(address));
@@ -237,7 +237,9 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
 async fn destroy(call: &MethodCall, id: &str) -> Result<(), SetError> {
     match find(call, id).ok_or_else(SetError::not_found)?["mayDelete"] == true {
         true => put_document(call, id, None).await,
-        false => Err(SetError::forbidden("this address is given by the directory")),
+        false => Err(SetError::forbidden(
+            "this address is assigned to your account and cannot be deleted here",
+        )),
     }
 }
 
@@ -256,14 +258,17 @@ fn validate(given: &Object) -> Result<(), SetError> {
     if !is_short_line(string_property(given, "name")?) {
         return Err(SetError::invalid_property(
             "name",
-            format!("is one line of {MAX_NAME_LEN} bytes at most"),
+            format!("the value must be a single line of at most {MAX_NAME_LEN} bytes"),
         ));
     }
     for (name, max) in
         [("textSignature", MAX_TEXT_SIGNATURE_LEN), ("htmlSignature", MAX_HTML_SIGNATURE_LEN)]
     {
         if string_property(given, name)?.len() > max {
-            return Err(SetError::invalid_property(name, format!("has at most {max} bytes")));
+            return Err(SetError::invalid_property(
+                name,
+                format!("the value exceeds the limit of {max} bytes"),
+            ));
         }
     }
     let is_email_address = |one: &Value| {
@@ -281,7 +286,7 @@ fn validate(given: &Object) -> Result<(), SetError> {
         {
             return Err(SetError::invalid_property(
                 name,
-                format!("is a list of {MAX_ADDRESSES} addresses at most"),
+                format!("the value must be a list of at most {MAX_ADDRESSES} addresses"),
             ));
         }
     }

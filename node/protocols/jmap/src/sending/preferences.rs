@@ -54,7 +54,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     let mut record = before.clone();
     apply_patch(&mut record, changes)?;
     if record.remove("id").is_some_and(|id| id != SINGLETON) {
-        return Err(SetError::invalid_property("id", "cannot be changed"));
+        return Err(SetError::invalid_property("id", "the property cannot be changed"));
     }
     if record == before {
         return Ok(Value::Null);
@@ -65,7 +65,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     if text.len() > MAX_JSON_SIZE || serde_json::from_str::<Value>(&text).is_err() {
         return Err(SetError::new(
             "tooLarge",
-            format!("preferences have at most {MAX_JSON_SIZE} bytes"),
+            format!("the preferences exceed the limit of {MAX_JSON_SIZE} bytes"),
         ));
     }
     let key = call.viewer.id().0.as_bytes().to_vec();

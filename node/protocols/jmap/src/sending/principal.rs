@@ -101,7 +101,7 @@ pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResul
         });
     }
     if ids.len() > limits::MAX_OBJECTS_IN_GET {
-        return Err(MethodError::new("requestTooLarge", "there are too many: name their ids"));
+        return Err(MethodError::new("requestTooLarge", "too many principals: specify their ids"));
     }
     let shares = directory.shares_of(viewer.id());
     let is_sharing_partner = |id: AccountId| {
@@ -128,7 +128,7 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     reject_all_changes(
         &arguments,
         &state(&call.context),
-        &SetError::forbidden("the directory decides this"),
+        &SetError::forbidden("principals are read-only"),
     )
 }
 

@@ -35,7 +35,7 @@ pub(super) async fn records(
     let usage = match context.stores.request(Request::Quota { mailbox: account.mailbox() }).await? {
         Response::Quota { usage, .. } => usage,
         Response::Refused(refusal) => return Err(refusal.into()),
-        _ => return Err(MethodError::new("serverFail", "the store gave a wrong answer")),
+        _ => return Err(MethodError::new("serverFail", "unexpected response from the store")),
     };
     let name = context.directory.address_of(&account.owner);
     let record = |(kind, used, limit): (&str, u64, Option<u64>)| {

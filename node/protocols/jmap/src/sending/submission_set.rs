@@ -106,7 +106,7 @@ async fn cancel_or_destroy(
         Some((*store, one, SubmissionMetadata::from_submission(call, one)?))
     }) else {
         return Err(match found.is_incomplete {
-            true => SetError::new("serverUnavailable", "a part of the server does not answer"),
+            true => SetError::new("serverUnavailable", "a mail store is temporarily unavailable"),
             false => SetError::not_found(),
         });
     };
@@ -122,7 +122,7 @@ async fn cancel_or_destroy(
                 Some(_) => {
                     return Err(SetError::invalid_property(
                         "undoStatus",
-                        "can only become canceled",
+                        "the value can only be changed to canceled",
                     ));
                 }
             }
@@ -130,7 +130,7 @@ async fn cancel_or_destroy(
     };
     match call.context.stores.request_in(store, Request::ChangeSubmission(change)).await? {
         Response::Refused(Refusal::PreconditionFailed) => {
-            Err(SetError::new("cannotUnsend", "it has gone already"))
+            Err(SetError::new("cannotUnsend", "the message has already been sent"))
         }
         Response::Refused(refusal) => Err(refusal.into()),
         _ => {
@@ -175,7 +175,10 @@ fn check_attachment_size(
     if let Some(max) =
         max_attachment_bytes(context, viewer).filter(|max| attachment_size(root) > *max)
     {
-        let error = SetError::new("tooLarge", format!("attachments may have {max} bytes together"));
+        let error = SetError::new(
+            "tooLarge",
+            format!("the attachments exceed the total limit of {max} bytes"),
+        );
         return Err(error.with("maxSize", json!(max)));
     }
     Ok(())
@@ -212,14 +215,14 @@ async fn create(
 
     let sender_identity = identity::find(call, identity);
     let sender_identity = sender_identity
-        .ok_or_else(|| SetError::invalid_property("identityId", "there is no such identity"))?;
+        .ok_or_else(|| SetError::invalid_property("identityId", "the identity does not exist"))?;
     let (found, structure, message) = load_email(call, email).await?;
     let is_filed = moves_to_shared_sent(call, found.folder, patch).await?;
     check_attachment_size(context, viewer, &structure.root)?;
     let address = sender_identity["email"].as_str().unwrap_or_default();
     let envelope = given.unwrap_or_else(|| Envelope::from_headers(address, &structure.envelope));
     if envelope.rcpt_to.is_empty() {
-        return Err(SetError::new("noRecipients", "the message is to nobody"));
+        return Err(SetError::new("noRecipients", "the message has no recipients"));
     }
     let subject = decode_words(structure.envelope.subject.as_deref().unwrap_or_default());
     let metadata = SubmissionMetadata {
@@ -249,7 +252,7 @@ async fn create(
         // A retry of this request was accepted first, and that submission has since been cancelled.
         // The call fails so that the email remains a draft.
         accepted if accepted.status == UndoStatus::Cancelled => {
-            Err(SetError::forbidden("it was called back"))
+            Err(SetError::forbidden("sending was cancelled"))
         }
         accepted => Ok((accepted, metadata)),
     }
@@ -286,7 +289,7 @@ async fn load_email(
     call: &MethodCall,
     id: &str,
 ) -> Result<(Email, MessageStructure, Bytes), SetError> {
-    let missing = || SetError::invalid_property("emailId", "there is no such email");
+    let missing = || SetError::invalid_property("emailId", "the email does not exist");
     let mail = MailAccount::from_call(call).await?;
     let email = mail.email(id).await?.ok_or_else(missing)?;
     let message = mail.message_bytes(&email).await?.ok_or_else(missing)?;
@@ -323,11 +326,11 @@ fn to_set_error(reason: SubmissionError) -> SetError {
                 .with("invalidRecipients", json!(addresses))
         }
         SubmissionError::TooManyRecipients(max) => {
-            SetError::new("tooManyRecipients", format!("at most {max} recipients"))
+            SetError::new("tooManyRecipients", format!("at most {max} recipients are allowed"))
                 .with("maxRecipients", json!(max))
         }
         SubmissionError::TooLarge(max) => {
-            SetError::new("tooLarge", format!("a message has at most {max} bytes"))
+            SetError::new("tooLarge", format!("the message exceeds the limit of {max} bytes"))
                 .with("maxSize", json!(max))
         }
         SubmissionError::Malformed(text) => SetError::new("invalidEmail", text),

@@ -62,8 +62,8 @@ fn parse_day(requested: &Object, name: &str, seconds_before: i64) -> Result<Stri
     match string_property(requested, name)? {
         "" => Ok(String::new()),
         text => {
-            let at =
-                parse_date(text).ok_or_else(|| SetError::invalid_property(name, "is no date"))?;
+            let at = parse_date(text)
+                .ok_or_else(|| SetError::invalid_property(name, "the value must be a date"))?;
             Ok(format_utc_date(at - seconds_before).chars().take_while(|c| *c != 'T').collect())
         }
     }
@@ -83,12 +83,17 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     let is_handwritten =
         |one: &&StoredScript| if one.name == WEB_UI_SCRIPT { known.is_none() } else { one.active };
     if let Some(script) = all.iter().find(is_handwritten) {
-        let text =
-            format!("the script {:?} was written by hand: put the reply into it", script.name);
+        let text = format!(
+            "the script {:?} was edited manually: add the out-of-office reply to that script",
+            script.name
+        );
         return Err(SetError::forbidden(text));
     }
     if known.is_none() && all.len() >= MAX_SCRIPTS {
-        return Err(SetError::new("overQuota", format!("there are {MAX_SCRIPTS} scripts already")));
+        return Err(SetError::new(
+            "overQuota",
+            format!("the limit of {MAX_SCRIPTS} scripts has been reached"),
+        ));
     }
     let (mut rules, active) = known.unwrap_or_default();
     let enabled = requested.get("isEnabled").and_then(Value::as_bool);
@@ -98,8 +103,9 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         false => html_to_text(html).trim().to_owned(),
     };
     rules.away = OutOfOffice {
-        enabled: enabled
-            .ok_or_else(|| SetError::invalid_property("isEnabled", "is true or false"))?,
+        enabled: enabled.ok_or_else(|| {
+            SetError::invalid_property("isEnabled", "the value must be true or false")
+        })?,
         from: parse_day(&requested, "fromDate", 0)?,
         until: parse_day(&requested, "toDate", 1)?,
         subject: string_property(&requested, "subject")?.to_owned(),
@@ -108,7 +114,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     };
     let away = &mut rules.away;
     if !away.until.is_empty() && away.from > away.until {
-        return Err(SetError::invalid_property("toDate", "is before fromDate"));
+        return Err(SetError::invalid_property("toDate", "the value is before fromDate"));
     }
     if away.enabled && away.text.trim().is_empty() {
         "I am away and will read your message when I am back.".clone_into(&mut away.text);

@@ -35,11 +35,11 @@ impl MethodCall {
 
 impl From<StoreError> for MethodError {
     fn from(error: StoreError) -> Self {
-        tracing::warn!(target: "warning", %error, "a JMAP method has no answer from the store");
+        tracing::warn!(target: "warning", %error, "store request failed in a JMAP method");
         match error {
             StoreError::Damaged(_) => Self::new("serverFail", "stored data is damaged"),
             StoreError::Storage(_) => Self::new("serverFail", "the disk is full or has failed"),
-            _ => Self::new("serverUnavailable", "the mailbox cannot be reached at the moment"),
+            _ => Self::new("serverUnavailable", "the mailbox is temporarily unavailable"),
         }
     }
 }

@@ -168,7 +168,7 @@ async fn spam_verdict_and_sender_trust_are_reported() {
         assert_eq!(pluck(&spam_score["reasons"], "points"), json!([3.0, -0.5]));
         assert_eq!(
             spam_score["reasons"][0]["text"],
-            "It has the name of a colleague and an address outside."
+            "The display name is that of a local user, but the address is external."
         );
     }
 }

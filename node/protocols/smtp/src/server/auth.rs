@@ -37,7 +37,7 @@ impl SmtpConnection {
             Step::Done { identity, last } => {
                 let per_user = self.context.mta.directory().integer(key::SESSIONS_PER_ADDRESS);
                 if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {
-                    tracing::info!(target: "security", user = ?identity.account.name, %refused, "submission refused");
+                    tracing::info!(target: "security", user = ?identity.account.name, %refused, "submission rejected");
                     return AuthStep::Failed(Reply::TooManyUserConnections);
                 }
                 self.auth_watch =

@@ -80,7 +80,7 @@ pub(super) async fn run(
     };
     connection.update_mechanisms();
     if let Err(error) = connection.run_session(stream, stop).await {
-        tracing::debug!(target: "debug", ?error, from = %address, "connection ended");
+        tracing::debug!(target: "debug", ?error, from = %address, "connection closed");
     }
 }
 
@@ -304,7 +304,7 @@ impl SmtpConnection {
 
 /// Logs the revocation of a user's access and returns the reply for it.
 fn revocation_reply(cause: &SessionEndReason) -> Reply {
-    tracing::info!(target: "security", cause = ?cause.to_string(), "submission ended");
+    tracing::info!(target: "security", cause = ?cause.to_string(), "submission session terminated");
     match cause {
         SessionEndReason::Removed | SessionEndReason::Disabled(_) | SessionEndReason::Expired => {
             Reply::AccountDisabled

@@ -199,14 +199,17 @@ fn account_size_limit_overrides_server_limit() {
     let long = "a line that is not so short, all in all";
     for (commands, last) in [
         (&[FROM, TO, "DATA", "hi", "."][..], "250 2.0.0 message accepted (id 7)"),
-        (&[FROM, TO, "DATA", long, "."], "552 5.3.4 message is larger than your account may send"),
+        (
+            &[FROM, TO, "DATA", long, "."],
+            "552 5.3.4 message exceeds the size limit of your account",
+        ),
         (
             &[FROM, TO, "BDAT 41 LAST", long],
-            "552 5.3.4 message is larger than your account may send",
+            "552 5.3.4 message exceeds the size limit of your account",
         ),
         (
             &["MAIL FROM:<anna@example.test> SIZE=41"],
-            "552 5.3.4 message is larger than your account may send",
+            "552 5.3.4 message exceeds the size limit of your account",
         ),
         (&["MAIL FROM:<anna@example.test> SIZE=40"], "250 2.1.0 sender ok"),
         (&[EHLO], "250 LIMITS RCPTMAX=3"),
@@ -241,7 +244,7 @@ fn plaintext_after_starttls_closes_the_connection() {
         session.receive(format!("STARTTLS\r\n{injected}").as_bytes());
         assert_eq!(session.advance(), Some(SessionAction::Close), "{injected:?}");
         let output = String::from_utf8(session.take_output()).unwrap();
-        assert!(output.ends_with("STARTTLS before the answer\r\n"), "{output}");
+        assert!(output.ends_with("pipelining after STARTTLS\r\n"), "{output}");
     }
 }
 
@@ -255,7 +258,7 @@ fn starttls_resets_session_state() {
     session.take_output();
     session.receive(b"MAIL FROM:<a@x.test>\r\n");
     assert_eq!(session.advance(), None);
-    assert_eq!(session.take_output(), b"503 5.5.1 command out of order\r\n");
+    assert_eq!(session.take_output(), b"503 5.5.1 bad sequence of commands\r\n");
 }
 
 #[test]
@@ -465,7 +468,7 @@ fn bare_terminator_gets_554_on_timeout() {
     session.timed_out();
     let output = String::from_utf8(session.take_output()).unwrap();
     assert!(
-        output.contains("354 ") && output.contains("\r\n554 5.6.0 a message ends with"),
+        output.contains("354 ") && output.contains("\r\n554 5.6.0 message data must end with"),
         "{output}"
     );
     assert_eq!(session.advance(), Some(SessionAction::Close));

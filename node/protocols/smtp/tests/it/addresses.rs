@@ -35,7 +35,7 @@ async fn subaddress_receives_mail_and_owner_can_send_from_it() {
     assert!(reply.starts_with("250"), "{reply}");
     let reply = ben.command("MAIL FROM:<anna+shop@example.test>").await;
     assert!(
-        reply.starts_with("553 5.7.1 sender is not an address of yours: anna+shop@"),
+        reply.starts_with("553 5.7.1 you are not allowed to use this sender address: anna+shop@"),
         "{reply}"
     );
 }
@@ -47,8 +47,9 @@ async fn members_can_send_as_their_group_when_permitted() {
     let (own, team) = ("ben@example.test", "team@example.test");
     let message = format!("From: The Team <{team}>\r\n{MESSAGE}");
     let refused = ben.transaction(own, &["anna@example.test"], &message).await;
-    let want = "550 5.7.1 From or Sender is not an address of yours: team@example.test; \
-                an administrator can let the members of the group team send as it\r\n";
+    let want = "550 5.7.1 you are not allowed to use this From or Sender address: \
+                team@example.test; an administrator can allow the members of the group team \
+                to send as this address\r\n";
     assert_eq!(refused, want);
     change(&site, SendAs { members: true }.set(id(&site, "team"))).await;
     for sender in [own, team] {
@@ -57,7 +58,7 @@ async fn members_can_send_as_their_group_when_permitted() {
     }
     let spoofed = message.replace(team, "anna@example.test");
     let refused = ben.transaction(own, &["anna@example.test"], &spoofed).await;
-    assert!(refused.starts_with("550 5.7.1 From or Sender"), "{refused}");
+    assert!(refused.starts_with("550 5.7.1 you are not allowed to use this From"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -85,7 +86,10 @@ async fn internal_list_rejects_external_senders() {
     let list = "RCPT TO:<team@example.test>";
     external.expect("MAIL FROM:<anna@example.test>", 250).await;
     let reply = external.command(list).await;
-    assert!(reply.starts_with("550 5.7.1 this address does not take mail from outside"), "{reply}");
+    assert!(
+        reply.starts_with("550 5.7.1 this address does not accept mail from external senders"),
+        "{reply}"
+    );
     let mut ben = site.authenticated("ben").await;
     ben.expect("MAIL FROM:<ben@example.test>", 250).await;
     ben.expect(list, 250).await;
@@ -93,7 +97,7 @@ async fn internal_list_rejects_external_senders() {
         SenderRestrictions { only: Some(vec![id(&site, "anna")]), ..SenderRestrictions::default() };
     change(&site, SenderRestrictions::set(team, Some(&anna))).await;
     let reply = ben.command(list).await;
-    assert!(reply.starts_with("550 5.7.1 only some people may write"), "{reply}");
+    assert!(reply.starts_with("550 5.7.1 you are not allowed to send to"), "{reply}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -64,7 +64,7 @@ async fn block_lists_and_mail_rules_are_applied() {
     };
     site.change(set_sender_list(Uuid::nil(), &list(&[], &["good.test"]))).await;
     let reply = send(&site, TO, &mail("Subject: 1\r\n\r\nx\r\n")).await;
-    assert!(reply.starts_with("550 5.7.1 mail of this sender is not wanted"), "{reply}");
+    assert!(reply.starts_with("550 5.7.1 sender blocked by local policy"), "{reply}");
     site.change(set_sender_list(Uuid::nil(), &SenderList::default())).await;
 
     let anna = site.mailbox("anna").0;
@@ -107,7 +107,7 @@ async fn attachment_policy_depends_on_file_type() {
     for (name, code, found) in [
         ("notes.txt", "250", (1, 0)),
         ("table.xlsm", "250", (1, 1)),
-        ("invoice.pdf.exe", "550 5.7.1 attachments of this kind", (1, 1)),
+        ("invoice.pdf.exe", "550 5.7.1 message rejected: attachment type", (1, 1)),
     ] {
         let reply = send(&site, TO, &mail(&with_file(name))).await;
         assert!(reply.starts_with(code), "{name}: {reply}");
@@ -230,8 +230,11 @@ async fn relay_networks_and_outbound_rate_limit_are_enforced() {
         assert!(reply.starts_with(code), "{to:?}: {reply}");
     }
     let notifications = site.wait_for_inbox("anna", 2).await;
-    assert!(notifications.iter().any(|text| text.contains("may be stolen")), "{notifications:?}");
-    assert!(site.wait_for_inbox("ben", 1).await[0].contains("may be stolen"));
+    assert!(
+        notifications.iter().any(|text| text.contains("may be compromised")),
+        "{notifications:?}"
+    );
+    assert!(site.wait_for_inbox("ben", 1).await[0].contains("may be compromised"));
 
     // Sieve redirects have their own counter, and messages over the limit stay in the mailbox.
     let ben = posthouse_directory::AccountId(site.mailbox("ben").0);
@@ -240,11 +243,12 @@ async fn relay_networks_and_outbound_rate_limit_are_enforced() {
         text: format!("redirect \"{to}@far.test\";"),
         active: true,
     };
-    for (to, may) in [("f", ""), ("g", ""), ("h", ""), ("e", "may not ")] {
+    let (sent, held) = ("forwarded the message", "kept the message because forwarding");
+    for (to, action) in [("f", sent), ("g", sent), ("h", sent), ("e", held)] {
         site.change(script(to).put(ben.0)).await;
         let text = format!("X-For: {to}\r\n{text}");
         site.transfer().await.mail("scanner@example.test", &["ben@example.test"], &text).await;
-        let says = format!("mailbox {may}pass it on to {to}@far.test");
+        let says = format!("mail rules {action} to {to}@far.test");
         site.wait_for_event("ben@example.test", |one| one.text.contains(&says)).await;
     }
     let kept = site.wait_for_inbox("ben", 3).await;
@@ -303,10 +307,10 @@ async fn tracking_records_acceptance_rejection_and_filing() {
     };
     let [refused, accepted] = found.as_slice() else { panic!("{found:?}") };
     assert_eq!((accepted.what, accepted.subject.as_str()), (EventKind::Accepted, "Grüße"));
-    assert_eq!(refused.by, "bank.test says that it has not sent this.");
+    assert_eq!(refused.by, "The message fails the DMARC policy of bank.test.");
     let unknown = TrackingQuery { text: "nobody@example.test".into(), ..search };
     let unknown = site.wait_for_event(&unknown.text, |one| one.from == "a@good.test").await;
-    assert_eq!(unknown[0].text, "550 no such mailbox");
+    assert_eq!(unknown[0].text, "550 user unknown");
 
     let mut client = site.transfer().await;
     client.expect("EHLO x.test", 250).await;
@@ -329,9 +333,9 @@ async fn tracking_records_acceptance_rejection_and_filing() {
         elsif header :is \"subject\" \"bb\" { reject \"no\"; } else { discard; }";
     site.change(StoredScript { name: "x".into(), text: text.into(), active: true }.put(ben)).await;
     for (subject, what, says) in [
-        ("ccc", EventKind::Discarded, "keep no copy"),
-        ("a", EventKind::Sorted, "put it into \"Bills\""),
-        ("bb", EventKind::Sorted, "reject it"),
+        ("ccc", EventKind::Discarded, "kept no copy"),
+        ("a", EventKind::Sorted, "filed the message into \"Bills\""),
+        ("bb", EventKind::Sorted, "rejected the message"),
     ] {
         send(&site, &["ben@example.test"], &mail(&format!("Subject: {subject}\r\n\r\nx\r\n")))
             .await;
@@ -486,13 +490,14 @@ async fn clamd_rejects_viruses_on_every_path_and_outage_loses_no_mail() {
     let executable = format!("From: ben@example.test\r\n{}", with_file("a.exe"));
     let reply = send(&site, TO, &mail(&infected)).await;
     assert!(
-        reply.starts_with("550 5.7.1 a virus scanner") && reply.contains("Own.Test"),
+        reply.starts_with("550 5.7.1 message rejected: virus") && reply.contains("Own.Test"),
         "{reply}"
     );
     let reply = site.authenticated("ben").await.mail("ben@example.test", TO, &infected).await;
     assert!(reply.contains("Own.Test"), "{reply}");
     // The mail comes first from a device, and then from a gateway that adds no Received field.
-    for (trusted, executable_reply) in [("\"\"", "250"), ("\"127.0.0.1\"", "550 5.7.1 attachments")]
+    for (trusted, executable_reply) in
+        [("\"\"", "250"), ("\"127.0.0.1\"", "550 5.7.1 message rejected: attachment")]
     {
         site.set(key::SMTP_TRUSTED_NETWORKS, trusted).await;
         let reply = send(&site, TO, &infected).await;
@@ -567,6 +572,6 @@ async fn filter_timeout_defers_the_message() {
     let (mute, _) = mock_daemon(b"never", "").await;
     site.set(key::FILTER_EXTERNAL_SCORER, &format!("\"spamd://{mute}\"")).await;
     let reply = send(&site, TO, &mail("Subject: x\r\n\r\nx\r\n")).await;
-    assert!(reply.starts_with("451 4.7.1 this message could not be checked in time"), "{reply}");
+    assert!(reply.starts_with("451 4.7.1 content filter timed out"), "{reply}");
     assert_eq!(counts(&site).await, (0, 0));
 }

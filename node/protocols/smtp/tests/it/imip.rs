@@ -139,11 +139,11 @@ async fn only_internal_or_authenticated_known_senders_update_calendars() {
     let head = "From: pal@good.test\r\nContent-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64";
     receive(format!("{head}\r\n\r\n{winmail}\r\n")).await;
     let reasons = [
-        "The calendar has it.",
-        "Nobody here has written to its sender.",
-        "Nothing proves who has sent",
-        "The message is in Junk.",
-        "It was not sent by the organiser",
+        "The calendar was updated.",
+        "No local user has sent mail to this sender.",
+        "The sender is not authenticated",
+        "The message is in the Junk folder.",
+        "The message was not sent by the organiser",
         "inside winmail.dat",
     ];
     wait_for_notes(&site, &reasons).await;
@@ -215,14 +215,14 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
     assert!(book(&site, "anna", "a", &every(2, 100)).await.contains("ACCEPTED"));
     // The two recurrence sets collide on day 202.
     let answer = book(&site, "ben", "b", &every(4, 99)).await;
-    assert!(answer.contains("DECLINED") && answer.contains("It is taken at 1 of"), "{answer}");
+    assert!(answer.contains("DECLINED") && answer.contains("already booked on 1 of"), "{answer}");
     assert_eq!(stored_event(&site, room, "b").await, "");
 
     let policy =
         BookingPolicy { window_days: Some(10), bookers: Some(vec![anna]), ask_managers: false };
     change(&site, policy.set(room)).await;
-    assert!(book(&site, "anna", "c", &day(20)).await.contains("next 10 days only"));
-    assert!(book(&site, "ben", "d", &day(5)).await.contains("Only some people may book it"));
+    assert!(book(&site, "anna", "c", &day(20)).await.contains("10 days in advance"));
+    assert!(book(&site, "ben", "d", &day(5)).await.contains("Booking is restricted"));
     change(&site, Delegate { owner: anna, delegate: ben }.set(true)).await;
     let for_anna = format!("{}\nORGANIZER:mailto:anna@example.test", day(5));
     let first = book(&site, "ben", "e", &for_anna).await;
@@ -239,8 +239,14 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
     let stamps: Vec<_> = lines.filter(|line| line.starts_with("DTSTAMP")).collect();
     assert!(stamps.len() >= 2 && stamps.is_sorted_by(|a, b| a < b), "{stamps:?}");
     assert!(stored_event(&site, room, "e").await.contains("CANCELLED"));
-    wait_for_notes(&site, &["to the room. It accepts.", "to the room. It declines. It is taken"])
-        .await;
+    wait_for_notes(
+        &site,
+        &[
+            "to the room. The room accepted the booking.",
+            "to the room. The room declined the booking. The resource is already booked",
+        ],
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -259,8 +265,8 @@ async fn out_of_policy_booking_is_tentative_and_goes_to_managers() {
         assert!(site.inbox("chen").await.pop().unwrap().contains(&format!("UID:{uid}")));
         assert_eq!(stored_event(&site, chen, uid).await, "", "he is no guest");
     }
-    assert!(book(&site, "anna", "late", &day(3)).await.contains("It is taken"));
+    assert!(book(&site, "anna", "late", &day(3)).await.contains("already booked"));
     assert!(book(&site, "anna", "free", &day(4)).await.contains("ACCEPTED"));
     assert_eq!(site.inbox("chen").await.len(), 2);
-    wait_for_notes(&site, &["to those who look after the room. The time is held"]).await;
+    wait_for_notes(&site, &["to the managers of the room. The booking is tentative"]).await;
 }

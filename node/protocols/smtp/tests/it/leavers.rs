@@ -12,7 +12,7 @@ use crate::support;
 use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
-const LEFT: &str = "550 5.1.6 this person has left, mail is no longer taken\r\n";
+const LEFT: &str = "550 5.1.6 recipient has left the organisation and no longer accepts mail\r\n";
 
 async fn change(directory: &Directory, change: Change) {
     directory.change(Actor::System("test".into()), change).await.unwrap();
@@ -117,7 +117,7 @@ async fn forwarding_loop_is_rejected() {
         message = String::from_utf8(hop.wait(round).await.pop().unwrap().into()).unwrap();
     }
     let reply = client.transaction("bob@sender.test", &["eve@example.test"], &message).await;
-    assert_eq!(reply, "554 5.4.6 mail loop\r\n");
+    assert_eq!(reply, "554 5.4.6 mail loop detected\r\n");
     // Local delivery succeeds however often the message has passed through this server.
     let reply = client.transaction("bob@sender.test", &["anna@example.test"], &message).await;
     assert!(reply.starts_with("250"), "{reply}");

@@ -202,7 +202,7 @@ async fn unusual_mx_targets_deliver_bounce_or_defer() {
     }
     submit(&site, &["friend@unknown.test"]).await;
     let error = error_after(&site, 1).await;
-    assert!(error.contains("DNS has no answer for a mail host"), "{error}");
+    assert!(error.contains("temporary DNS failure for a mail server"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -424,7 +424,7 @@ async fn authenticated_connections_count_per_user_not_per_ip_address() {
     use base64::{Engine, engine::general_purpose::STANDARD};
     let plain = STANDARD.encode(format!("\0anna\0{}", support::PASSWORD));
     let reply = third.command(&format!("AUTH PLAIN {plain}")).await;
-    assert_eq!(reply, "421 4.7.0 too many connections of this user\r\n");
+    assert_eq!(reply, "421 4.7.0 too many connections for this user\r\n");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -123,8 +123,8 @@ async fn unverified_relay_host_gets_neither_password_nor_mail() {
     let clear = Script { extensions: &["hop.test", "AUTH PLAIN"], tls: false, ..WELL_BEHAVED };
     for (script, password, wrong_ca, says) in [
         (SECURE, "of the company", true, "invalid peer certificate"),
-        (SECURE, "wrong", false, "the sign-on as company is refused: 535"),
-        (clear, "of the company", false, "it offers no STARTTLS"),
+        (SECURE, "wrong", false, "authentication as company failed: 535"),
+        (clear, "of the company", false, "does not offer STARTTLS"),
     ] {
         let site = TestServer::new().await;
         let (hop, mut relay) = relay(&site, script).await;
@@ -152,7 +152,7 @@ async fn relay_connection_test_hides_the_password() {
     let relay = Relay { password, ..relay };
     let tried = site.mta.test_relay(relay.clone(), "anna@example.test", "pal@far.test").await;
     let transcript = tried.transcript.join("\n");
-    assert!(tried.problem.is_empty() && transcript.contains("> (the password)"), "{tried:?}");
+    assert!(tried.problem.is_empty() && transcript.contains("> (credentials hidden)"), "{tried:?}");
     assert!(
         transcript.contains("> RCPT TO:<pal@far.test>") && !transcript.contains("AGNvb"),
         "{transcript}"
@@ -179,7 +179,7 @@ async fn mail_is_deferred_while_the_relay_host_has_no_address() {
     let mut anna = site.authenticated("anna").await;
     anna.mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n").await;
     let says = |entries: &[posthouse_store::SpoolEntry]| {
-        format!("{entries:?}").contains("gone.test has no address")
+        format!("{entries:?}").contains("gone.test has no IP address")
     };
     site.wait_for_spool(says).await;
     assert!(site.inbox("anna").await.is_empty(), "it is not given up");

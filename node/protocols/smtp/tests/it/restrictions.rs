@@ -10,8 +10,10 @@ use crate::support::{Client, NextHop, TestServer, next_hop::WELL_BEHAVED};
 const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
 const REPORT: &str =
     "Subject: failed\r\nContent-Type: multipart/report; boundary=x\r\n\r\n--x--\r\n";
-const EXTERNAL_RECIPIENT_DENIED: &str = "550 5.7.1 your account sends mail inside its own domain only, and this address leads outside\r\n";
-const EXTERNAL_SENDER_DENIED: &str = "550 5.7.1 this address does not take mail from outside\r\n";
+const EXTERNAL_RECIPIENT_DENIED: &str = "550 5.7.1 your account may send only within its own \
+    domain, and this address delivers to another domain\r\n";
+const EXTERNAL_SENDER_DENIED: &str =
+    "550 5.7.1 this address does not accept mail from external senders\r\n";
 const OWN_DOMAIN_ONLY: MailLimits = MailLimits { own_domain_only: true, message_bytes: None };
 
 async fn change(site: &TestServer, change: Change) {
@@ -82,7 +84,7 @@ async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
         ("out@example.test", EXTERNAL_RECIPIENT_DENIED),
         ("both@example.test", EXTERNAL_RECIPIENT_DENIED),
         ("zoe@branch.test", EXTERNAL_RECIPIENT_DENIED),
-        ("nobody@example.test", "550 5.1.1 no such mailbox\r\n"),
+        ("nobody@example.test", "550 5.1.1 user unknown\r\n"),
     ] {
         assert_eq!(rcpt_reply(&mut user, ben, to).await, reply, "{to}");
     }
@@ -151,7 +153,7 @@ async fn per_user_message_size_limit_is_enforced() {
     change(&site, small.set(id(&site, "ben"))).await;
     let long = format!("{MESSAGE}{}", "more of the same\r\n".repeat(80));
     for (name, code) in
-        [("ben", "552 5.3.4 message is larger than your account may send"), ("anna", "250")]
+        [("ben", "552 5.3.4 message exceeds the size limit of your account"), ("anna", "250")]
     {
         let mut user = site.authenticated(name).await;
         let from = format!("{name}@example.test");

@@ -22,7 +22,7 @@ async fn delegate_sends_as_owner_and_owner_gets_a_sent_copy() {
     change(&site, Delegate { owner: ben, delegate: anna }.set(true)).await;
     let hidden = format!("Sender: ben@example.test\r\n{from_ben}");
     let refused = client.mail("ben@example.test", &["anna@example.test"], &hidden).await;
-    assert!(refused.contains("his own address as Sender"), "{refused}");
+    assert!(refused.contains("must contain your own address"), "{refused}");
     let sent = client.mail("ben@example.test", &["ben@example.test"], from_ben).await;
     assert!(sent.starts_with("250"), "{sent}");
     site.wait_for_spool(|spool| spool.is_empty()).await;

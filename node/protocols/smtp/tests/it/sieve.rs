@@ -98,7 +98,7 @@ async fn failing_script_keeps_mail_and_notifies_owner() {
     let found = site.wait_for_inbox("anna", 3).await;
     site.wait_for_spool(<[_]>::is_empty).await;
     let notifications =
-        found.iter().filter(|text| text.contains("there is no script \"nowhere\"")).count();
+        found.iter().filter(|text| text.contains("script \"nowhere\" does not exist")).count();
     assert_eq!((notifications, site.inbox("anna").await.len()), (1, 3), "{found:?}");
 }
 

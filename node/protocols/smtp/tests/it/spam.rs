@@ -58,7 +58,7 @@ async fn sender_authentication_selects_inbox_junk_or_rejection() {
         let found = (site.inbox("anna").await.len(), site.folder("anna", "Junk").await.len());
         assert_eq!(found, (inbox, junk), "{from}");
         if code == 550 {
-            assert!(reply.contains("neither sent nor signed: bank.test"), "{reply}");
+            assert!(reply.contains("DMARC policy of the sender domain: bank.test"), "{reply}");
         }
     }
     let first = &site.inbox("anna").await[0];
@@ -149,9 +149,9 @@ async fn spoofing_is_rejected_bulk_mail_arrives_and_spam_is_explained() {
     let event = site.wait_for_event("x@nothing.test", |one| one.junk).await.remove(0);
     assert_eq!(
         (event.by.as_str(), event.cause.as_str()),
-        ("The sum of the rules has decided.", "rating")
+        ("The spam score determined the result.", "rating")
     );
-    for words in ["The text of a link names another host", "Nothing proves who has sent it"] {
+    for words in ["The text of a link shows a different host", "Neither SPF nor DKIM"] {
         assert!(event.because.iter().any(|reason| reason.text.starts_with(words)), "{event:?}");
     }
 }
@@ -232,7 +232,7 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     let program = "Subject: program\r\nContent-Disposition: attachment; filename=a.exe\r\n";
     site.transfer().await.mail("a@good.test", TO, &mail("a@good.test", program)).await;
     let done = correct("program", false).await;
-    assert!(done.problem.contains("attached") && done.author.is_empty(), "{done:?}");
+    assert!(done.problem.contains("attachment") && done.author.is_empty(), "{done:?}");
     assert_eq!(site.tracker.reclassify(&site.training(), "a@good.test", true).await, None);
 }
 

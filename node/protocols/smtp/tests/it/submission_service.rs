@@ -96,7 +96,7 @@ async fn held_message_waits_for_all_recipients_and_is_dated_at_release() {
     site.change(set_locked(AccountId(held.owner.0), true, held.send_at)).await;
     site.advance_clock(10 * DAY);
     site.wait_for_event("anna@example.test", |event| event.what == EventKind::Discarded).await;
-    assert!(site.inbox("anna").await[1].contains("Subject: A waiting message was not sent"));
+    assert!(site.inbox("anna").await[1].contains("Subject: A scheduled message was not sent"));
     let all = site.stores.submissions(held.owner, Some(4), false).await.unwrap().all;
     assert_eq!((all[0].1.status, site.inbox("ben").await.len()), (UndoStatus::Cancelled, 1));
 }

@@ -44,14 +44,14 @@ async fn dane_accepts_only_the_key_in_the_tlsa_record() {
     site.wait_for_spool(<[_]>::is_empty).await;
     site.enqueue("pal@forged.test".into()).await;
     let reason = deferral_reason(&site).await;
-    assert!(reason.contains("another key"), "{reason}");
+    assert!(reason.contains("does not match the TLSA records"), "{reason}");
     let id = site.spool().await[0].id;
     site.stores.request(posthouse_store::Request::SpoolRemove { id }).await.unwrap();
     // A failed TLSA lookup does not permit unauthenticated delivery.
     dns.domain("unsure.test", "127.0.0.22");
     site.enqueue("pal@unsure.test".into()).await;
     let reason = deferral_reason(&site).await;
-    assert!(reason.contains("does not say now by which key"), "{reason}");
+    assert!(reason.contains("temporary failure of the TLSA lookup"), "{reason}");
     assert!(!forged.commands().iter().any(|line| line.starts_with("MAIL")));
 }
 
@@ -61,11 +61,11 @@ async fn cached_mta_sts_policy_is_enforced() {
     let hop = NextHop::start("127.0.0.23", site.remote_port, SECURE).await;
     for (domain, mx, records, want) in [
         ("strict.test", "mx.strict.test", &["v=STSv1; id=7;"][..], "certificate"),
-        ("moved.test", "other.test", &["v=STSv1; id=7;"], "does not name"),
+        ("moved.test", "other.test", &["v=STSv1; id=7;"], "does not list"),
         // Forged DNS responses cannot displace a cached policy.
-        ("silent.test", "other.test", &[], "does not name"),
-        ("double.test", "other.test", &["v=STSv1; id=8;", "v=STSv1; id=9;"], "does not name"),
-        ("unread.test", "other.test", &["v=STSv1; id=8;"], "does not name"),
+        ("silent.test", "other.test", &[], "does not list"),
+        ("double.test", "other.test", &["v=STSv1; id=8;", "v=STSv1; id=9;"], "does not list"),
+        ("unread.test", "other.test", &["v=STSv1; id=8;"], "does not list"),
     ] {
         site.dns.domain(domain, "127.0.0.23");
         for record in records {

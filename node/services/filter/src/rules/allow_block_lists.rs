@@ -77,7 +77,7 @@ impl SenderList {
             entries.sort_unstable();
             entries.dedup();
             match entries.len() > Self::MAX {
-                true => Err((field, format!("a list has at most {} entries", Self::MAX))),
+                true => Err((field, format!("a list can have at most {} entries", Self::MAX))),
                 false => Ok(entries),
             }
         };

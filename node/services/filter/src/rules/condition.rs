@@ -169,19 +169,20 @@ impl Condition {
         let is_field = |c: char| c.is_ascii_graphic() && c != ':';
         let needs_text = !matches!(self.how, MatchType::Exists | MatchType::Missing);
         match self.field.to_lowercase().as_str() {
-            "" => Some("say which field is meant".to_owned()),
+            "" => Some("the condition must specify a field".to_owned()),
             _ if !self.field.chars().all(is_field) => {
-                Some(format!("{:?} is no field of a message", self.field))
+                Some(format!("{:?} is not a valid header field name", self.field))
             }
             "size" if self.text.trim().parse::<u32>().is_err() => {
-                Some("a size is a whole number of KiB".to_owned())
+                Some("the size must be a whole number of KiB".to_owned())
             }
             "client" => network_group_names(&self.text).err(),
-            "attachment" if AttachmentKind::from_name(&self.text).is_none() => {
-                Some("an attachment is program, macros, encrypted, unchecked or page".to_owned())
-            }
+            "attachment" if AttachmentKind::from_name(&self.text).is_none() => Some(
+                "the attachment type must be program, macros, encrypted, unchecked or page"
+                    .to_owned(),
+            ),
             _ if needs_text && self.text.trim().is_empty() => {
-                Some(format!("say what {} is compared with", self.field))
+                Some(format!("the condition on {} needs a value to compare with", self.field))
             }
             _ => None,
         }

@@ -69,14 +69,14 @@ impl MailRule {
     /// Returns an error message if the rule is invalid.
     pub fn validation_error(&self) -> Option<String> {
         if self.name.trim().is_empty() || self.name.chars().any(char::is_control) {
-            return Some("a rule needs a name of one line".to_owned());
+            return Some("the rule name must be a single line and must not be empty".to_owned());
         }
         if self.conditions.is_empty() {
             return Some(format!("the rule {:?} has no condition", self.name));
         }
         if self.sent && !self.is_attachment_rule() {
             return Some(format!(
-                "the rule {:?} is for sent mail, and names no attachment",
+                "the rule {:?} applies to sent mail, so it needs an attachment condition",
                 self.name
             ));
         }
@@ -84,7 +84,8 @@ impl MailRule {
             self.conditions.iter().all(|condition| condition.tests_field("attachment"));
         if self.any && self.is_attachment_rule() && !only_attachments {
             return Some(format!(
-                "the rule {:?} names an attachment and something else: all of its conditions must hold",
+                "the rule {:?} combines an attachment condition with other conditions, so it \
+                 must require all conditions to match",
                 self.name
             ));
         }

@@ -18,7 +18,7 @@ fn is_external(directory: &Directory, address: &str) -> bool {
 /// once. Existing rules may remain, and are restricted when they run: see
 /// [`SieveResult::apply_policy`].
 pub fn policy_violation(directory: &Directory, user: AccountId, script: &str) -> Option<String> {
-    const NO_RULES: &str = "your administrator has turned mail rules off";
+    const NO_RULES: &str = "your administrator has disabled mail rules";
     let allow = domain_policy(directory, user);
     // The forwarding targets of a hand-written script are known only when it runs.
     let Some(submitted) = UserRules::from_script(script) else {
@@ -37,7 +37,8 @@ pub fn policy_violation(directory: &Directory, user: AccountId, script: &str) ->
         .find(is_refused)
         .filter(|_| !allow.forward_outside())?;
     Some(format!(
-        "your administrator does not let rules pass mail on to addresses outside, such as {to}"
+        "your administrator does not allow rules to forward mail to external addresses, such as \
+         {to}"
     ))
 }
 

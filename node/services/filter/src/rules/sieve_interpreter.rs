@@ -83,7 +83,7 @@ impl SieveScript {
     /// that scripts stored by earlier releases behave like new ones.
     pub fn compile(text: &str) -> Result<Self, String> {
         if text.len() > MAX_GENERATED_SIZE {
-            return Err(format!("a script has at most {MAX_SCRIPT_SIZE} bytes"));
+            return Err(format!("the script exceeds the limit of {MAX_SCRIPT_SIZE} bytes"));
         }
         let generated = UserRules::from_script(text).and_then(|rules| rules.generate().ok());
         let text = sieve_strings::rewrite(generated.as_deref().unwrap_or(text));
@@ -243,7 +243,7 @@ impl SieveScript {
         while let Some(event) = context.run(input) {
             events += 1;
             if events > MAX_EVENTS {
-                return Err("the script does not come to an end".to_owned());
+                return Err("the script exceeded its execution limit".to_owned());
             }
             let event = event.map_err(|error| describe_error(&error))?;
             input = handle_event(event, host, &mut result, &mut reply)?;
@@ -310,7 +310,7 @@ fn handle_event(
             return match host.script(text, global) {
                 Some(script) => Ok(Input::script(name, script.0)),
                 None if optional => Ok(false.into()),
-                None => Err(format!("there is no script {text:?} to include")),
+                None => Err(format!("the included script {text:?} does not exist")),
             };
         }
         Event::SendMessage { .. } | Event::ListContains { .. } => return Ok(false.into()),
@@ -325,11 +325,15 @@ fn handle_event(
 fn describe_error(error: &sieve::runtime::RuntimeError) -> String {
     use sieve::runtime::RuntimeError;
     match error {
-        RuntimeError::TooManyIncludes => "it includes too many other scripts".to_owned(),
-        RuntimeError::InvalidInstruction(_) => "it has an instruction that is not known".to_owned(),
+        RuntimeError::TooManyIncludes => "the script includes too many other scripts".to_owned(),
+        RuntimeError::InvalidInstruction(_) => {
+            "the script contains an invalid instruction".to_owned()
+        }
         RuntimeError::ScriptErrorMessage(text) => text.clone(),
-        RuntimeError::CapabilityNotAllowed(one) => format!("{one} is not allowed here"),
-        RuntimeError::CapabilityNotSupported(one) => format!("{one} is not known here"),
-        RuntimeError::CPULimitReached => "it takes too many steps".to_owned(),
+        RuntimeError::CapabilityNotAllowed(one) => format!("the extension {one} is not allowed"),
+        RuntimeError::CapabilityNotSupported(one) => {
+            format!("the extension {one} is not supported")
+        }
+        RuntimeError::CPULimitReached => "the script exceeded its instruction limit".to_owned(),
     }
 }

@@ -81,7 +81,7 @@ fn invalid_scripts_fail_to_compile() {
         ("keep;\r\nfileinto \"x\";", "line 2"),
         ("require \"editheader\";", "not allowed"),
         ("require \"vnd.stalwart.while\";", "not allowed"),
-        ("require \"nonsense\";", "not known"),
+        ("require \"nonsense\";", "not supported"),
     ] {
         let error = SieveScript::compile(script).unwrap_err();
         assert!(error.contains(word), "{script}: {error}");
@@ -111,7 +111,7 @@ fn runaway_scripts_are_bounded() {
         let script = format!("require \"include\"; include \"{first}\"; discard;");
         assert_eq!(
             actions(&script, MESSAGE),
-            Err("it includes too many other scripts".into()),
+            Err("the script includes too many other scripts".into()),
             "{first}"
         );
     }
@@ -239,7 +239,7 @@ fn invalid_user_rules_are_rejected_with_a_reason() {
         ..UserRules::default()
     };
     for (rules, word) in [
-        (rule(vec![]), "what is to be done"),
+        (rule(vec![]), "at least one action"),
         (rule(vec![Action::Move(" ".into())]), "folder"),
         (rule(vec![Action::Forward("x".into())]), "address"),
         (away(OutOfOffice::default()), "reply"),

@@ -91,7 +91,7 @@ impl UserRules {
     /// Generates the script without compiling it.
     pub(super) fn generate(&self) -> Result<String, String> {
         if self.rules.len() > Self::MAX {
-            return Err(format!("at most {} rules", Self::MAX));
+            return Err(format!("at most {} rules are allowed", Self::MAX));
         }
         let mut text = String::from(
             "require [\"fileinto\", \"copy\", \"mailbox\", \"imap4flags\", \"body\", \"date\", \"relational\", \
@@ -144,10 +144,12 @@ impl UserRule {
         }
         let envelope = ["sender", "recipient", "client", "attachment", "group"];
         if self.conditions.iter().any(|one| envelope.contains(&one.field.to_lowercase().as_str())) {
-            return Err(rule_error("users' rules look at the message only".to_owned()));
+            return Err(rule_error(
+                "user rules can test only the header, body and size of a message".to_owned(),
+            ));
         }
         if self.actions.is_empty() {
-            return Err(rule_error("say what is to be done".to_owned()));
+            return Err(rule_error("at least one action is required".to_owned()));
         }
         let tests: Vec<String> = self.conditions.iter().map(Condition::to_sieve).collect();
         let test = match tests.as_slice() {
@@ -199,7 +201,7 @@ impl UserRule {
 fn quote_folder(name: &str) -> Result<String, String> {
     let name = name.trim();
     match name.is_empty() || name.chars().any(char::is_control) {
-        true => Err("name a folder".to_owned()),
+        true => Err("a folder name is required".to_owned()),
         false => Ok(quote_string(name)),
     }
 }
@@ -211,14 +213,14 @@ fn quote_address(text: &str) -> Result<String, String> {
     });
     match is_address && !text.contains(|c: char| c.is_whitespace() || c.is_control()) {
         true => Ok(quote_string(text)),
-        false => Err(format!("{text:?} is no address")),
+        false => Err(format!("{text:?} is not a valid email address")),
     }
 }
 
 impl OutOfOffice {
     fn to_sieve(&self) -> Result<String, String> {
         if self.text.trim().is_empty() {
-            return Err("write what the out-of-office reply says".to_owned());
+            return Err("the out-of-office reply needs a text".to_owned());
         }
         let mut tests = Vec::new();
         for (day, how) in [(&self.from, "ge"), (&self.until, "le")] {
@@ -226,12 +228,12 @@ impl OutOfOffice {
                 continue;
             }
             let date = posthouse_mime::utc::parse_date(day.trim())
-                .ok_or_else(|| format!("{day:?} is no day such as 2026-12-24"))?
+                .ok_or_else(|| format!("{day:?} is not a valid date; use the format 2026-12-24"))?
                 .strftime("%F");
             tests.push(format!("currentdate :value \"{how}\" \"date\" \"{date}\""));
         }
         if !self.from.is_empty() && !self.until.is_empty() && self.from > self.until {
-            return Err("the last day is before the first one".to_owned());
+            return Err("the last day is before the first day".to_owned());
         }
         // A `spamtest` value of 10 means that the message is definitely spam.
         tests.push("not spamtest :value \"ge\" :comparator \"i;ascii-numeric\" \"10\"".to_owned());

@@ -66,7 +66,9 @@ impl ScannerAddress {
         let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
         parts
             .map(|part| {
-                Self::parse(part).ok_or_else(|| format!("{part:?} is not like clamd://host:3310"))
+                Self::parse(part).ok_or_else(|| {
+                    format!("{part:?} is not a valid scanner address, such as clamd://host:3310")
+                })
             })
             .collect()
     }
@@ -102,7 +104,7 @@ impl ScannerAddress {
     }
 
     pub(super) async fn connect(&self) -> Result<Box<dyn ScannerStream>, String> {
-        let explain = |error: std::io::Error| format!("no connection: {error}");
+        let explain = |error: std::io::Error| format!("cannot connect: {error}");
         if self.address.starts_with('/') {
             let socket = UnixStream::connect(&self.address).await.map_err(explain)?;
             return Ok(Box::new(socket));

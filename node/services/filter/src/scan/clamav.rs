@@ -31,7 +31,7 @@ pub(super) async fn scan(
     let response = String::from_utf8_lossy(&response).trim_end_matches(['\0', '\n']).to_owned();
     if response.is_empty() {
         let error = sent.err().or(read.err());
-        return Err(error.map_or_else(|| "it says nothing".to_owned(), |error| error.to_string()));
+        return Err(error.map_or_else(|| "empty response".to_owned(), |error| error.to_string()));
     }
     parse_response(&response)
 }
@@ -53,7 +53,9 @@ fn parse_response(response: &str) -> Result<ScanResult, String> {
         });
     }
     match status.contains("size limit exceeded") {
-        true => Ok(ScanResult::Unchecked("larger than the scanner takes".to_owned())),
+        true => Ok(ScanResult::Unchecked(
+            "the message exceeds the size limit of the scanner".to_owned(),
+        )),
         false => Err(status.to_owned()),
     }
 }
@@ -74,7 +76,7 @@ mod tests {
             ),
             (
                 "INSTREAM size limit exceeded. ERROR",
-                Ok(Unchecked("larger than the scanner takes".into())),
+                Ok(Unchecked("the message exceeds the size limit of the scanner".into())),
             ),
             ("stream: No database ERROR", Err("No database ERROR".to_owned())),
         ] {

@@ -55,8 +55,8 @@ async fn read_response(
             return Ok(ScanResult::Infected(threat.unwrap_or(&found).trim().to_owned()));
         }
         (200 | 201, None) => {}
-        (404, _) => return Err("there is no such service".to_owned()),
-        (status, _) => return Err(format!("it answers with code {status}")),
+        (404, _) => return Err("ICAP service not found".to_owned()),
+        (status, _) => return Err(format!("ICAP status {status}")),
     }
     // Some servers always return the message, which is clean if it is unchanged.
     let parts = field(&["encapsulated"]).unwrap_or_default();
@@ -68,7 +68,7 @@ async fn read_response(
     Ok(if same {
         ScanResult::Clean
     } else {
-        ScanResult::Infected("the scanner has changed it".to_owned())
+        ScanResult::Infected("content modified by the scanner".to_owned())
     })
 }
 
@@ -89,7 +89,7 @@ async fn read_header(
         let count = left.read_line(&mut line).await.map_err(|error| error.to_string())?;
         let line = line.trim_end();
         match (count, status) {
-            (0, _) => return Err("its answer is not complete".to_owned()),
+            (0, _) => return Err("incomplete response".to_owned()),
             (_, None) => {
                 let code = line.split(' ').nth(1).and_then(|code| code.parse::<u16>().ok());
                 // The header of an encapsulated request has no status code.
@@ -116,8 +116,7 @@ async fn body_matches(
         let mut line = String::new();
         (&mut *stream).take(64).read_line(&mut line).await.map_err(io_error)?;
         let size = line.trim().split(';').next().unwrap_or_default();
-        let size =
-            usize::from_str_radix(size, 16).map_err(|_| "its answer cannot be read".to_owned())?;
+        let size = usize::from_str_radix(size, 16).map_err(|_| "malformed response".to_owned())?;
         if size == 0 {
             return Ok(rest.is_empty());
         }

@@ -52,7 +52,7 @@ impl MilterSession {
         let io_error = |error: std::io::Error| error.to_string();
         let length = self.stream.read_u32().await.map_err(io_error)? as usize;
         if length == 0 || length > MAX_RESPONSE {
-            return Err("its answer cannot be read".to_owned());
+            return Err("malformed response".to_owned());
         }
         let mut packet = vec![0; length];
         self.stream.read_exact(&mut packet).await.map_err(io_error)?;
@@ -87,7 +87,7 @@ impl MilterSession {
 fn final_result(code: u8, data: &[u8]) -> EarlyResult {
     let text = || {
         let text = String::from_utf8_lossy(data).trim_end_matches('\0').to_owned();
-        if text.is_empty() { "refused by the filter".to_owned() } else { text }
+        if text.is_empty() { "rejected by the milter".to_owned() } else { text }
     };
     match code {
         b'a' => Some(Ok(ScanResult::Clean)),
@@ -108,7 +108,7 @@ pub(super) async fn scan(
     let (code, agreed) = session.read_response().await?;
     let steps = agreed.get(8..12).and_then(|four| four.try_into().ok()).map(u32::from_be_bytes);
     let (b'O', Some(steps)) = (code, steps) else {
-        return Err("it does not speak the protocol of filters".to_owned());
+        return Err("milter protocol negotiation failed".to_owned());
     };
     session.steps = steps;
     let outcome = send_message(&mut session, request).await;

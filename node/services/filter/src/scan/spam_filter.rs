@@ -44,7 +44,7 @@ pub async fn external_score(
     deadline: Instant,
 ) -> Result<ExternalScore, String> {
     let pending = async { query(filter, filter.connect().await?, request).await };
-    timeout_at(deadline, pending).await.unwrap_or_else(|_| Err("it takes too long".to_owned()))
+    timeout_at(deadline, pending).await.unwrap_or_else(|_| Err("timed out".to_owned()))
 }
 
 /// Requests a score over an open connection to a filter.
@@ -56,7 +56,7 @@ pub(crate) async fn query(
     match filter.protocol {
         ScannerProtocol::Rspamd => rspamd::query(filter, stream, request).await,
         ScannerProtocol::Spamd => spamassassin::query(stream, request).await,
-        _ => Err("it does not rate mail".to_owned()),
+        _ => Err("not a spam filter".to_owned()),
     }
 }
 

@@ -215,7 +215,7 @@ impl Mta {
                 self.spool_mailbox(plan, mailbox).then_some(()).ok_or(Reply::StoreUnavailable)
             }
             other => {
-                tracing::error!(target: "error", ?other, "the store refused a message");
+                tracing::error!(target: "error", ?other, "the store rejected a message");
                 Err(Reply::StoreUnavailable)
             }
         }

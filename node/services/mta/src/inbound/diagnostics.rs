@@ -26,20 +26,21 @@ impl Mta {
     pub fn filter_problems(&self) -> Vec<String> {
         let lists = self.filter.dnsbl.problems().into_iter();
         let mut problems: Vec<String> = lists
-            .map(|(list, reason)| format!("the DNS list {list} is not used: {reason}"))
+            .map(|(list, reason)| format!("the DNSBL {list} is not in use: {reason}"))
             .collect();
         if let Some((since, reason)) =
             self.filter.scanners.current_outage(&self.scanner_config().addresses)
         {
             let minutes = since.as_secs() / 60;
-            problems.push(format!("no virus scanner has answered for {minutes} minutes: {reason}"));
+            problems
+                .push(format!("no virus scanner has responded for {minutes} minutes: {reason}"));
         }
         for name in [
             posthouse_directory::key::FILTER_SCANNERS,
             posthouse_directory::key::FILTER_EXTERNAL_SCORER,
         ] {
             if let Err(error) = ScannerAddress::parse_list(&self.directory.text(name)) {
-                problems.push(format!("{name} cannot be read: {error}"));
+                problems.push(format!("the setting {name} is invalid: {error}"));
             }
         }
         problems

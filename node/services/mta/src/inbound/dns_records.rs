@@ -119,11 +119,14 @@ impl<'a> DomainZone<'a> {
             "MX",
             all.join("\n"),
             true,
-            "Where mail for this domain goes.",
+            "Names the servers that receive mail for this domain.",
         );
         let mut mx = mx.check(RecordType::MX, is_ours).await;
         if mx.state == RecordState::Wrong {
-            mx.text = "Mail goes to another server. That is right only if it filters mail and passes it on to this one.".to_owned();
+            mx.text =
+                "The MX record points to another server. This is correct only if that server \
+                 filters mail and relays it to this one."
+                    .to_owned();
         }
         mx
     }
@@ -137,12 +140,14 @@ impl<'a> DomainZone<'a> {
             (
                 keys,
                 true,
-                "The key by which others check the signature of your mail. Nothing is signed before both are there.",
+                "The DKIM public key with which receivers verify your mail. Mail is not signed \
+                 until both DKIM records are published.",
             ),
             (
                 next.map(|next| *next),
                 false,
-                "Your key is a year old, and this one follows it as soon as both of its records are there. Leave the old records for another week.",
+                "The current DKIM key is a year old. This key replaces it as soon as both of its \
+                 records are published. Keep the old records for another week.",
             ),
         ] {
             for record in keys.and_then(|keys| keys.records().ok()).into_iter().flatten() {
@@ -171,7 +176,9 @@ impl<'a> DomainZone<'a> {
             "TXT",
             format!("v=DMARC1; p=none; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
             true,
-            "What others do with mail that only pretends to be yours. Begin with p=none, and change it to p=quarantine when the reports name nobody but you.",
+            "The DMARC policy tells receivers what to do with mail that spoofs your domain. \
+             Start with p=none, and change to p=quarantine when the reports list only your own \
+             senders.",
         );
         records.push(dmarc.check(RecordType::TXT, starts("v=dmarc1")).await);
         let tls = self.record(
@@ -179,7 +186,8 @@ impl<'a> DomainZone<'a> {
             "TXT",
             format!("v=TLSRPTv1; rua=mailto:{REPORT_LOCAL_PART}@{own}"),
             false,
-            "Others tell you when they cannot reach you by an encrypted connection.",
+            "Requests reports from servers that cannot establish a TLS connection to yours \
+             (TLS-RPT).",
         );
         records.push(tls.check(RecordType::TXT, starts("v=tlsrptv1")).await);
         records
@@ -193,7 +201,8 @@ impl<'a> DomainZone<'a> {
             "TXT",
             format!("v=STSv1; id={id}"),
             false,
-            "Others send to you by encrypted connections only. It needs the next record as well, and that name in your certificate.",
+            "Requires other servers to use TLS when they send to you (MTA-STS). The next record \
+             is also required, and its name must be in your TLS certificate.",
         );
         records.push(
             sts.check(RecordType::TXT, |found| found.iter().any(|text| text.contains(id))).await,
@@ -203,7 +212,7 @@ impl<'a> DomainZone<'a> {
             "CNAME",
             first.to_owned(),
             false,
-            "Where others read this rule. An A record is as good.",
+            "The host from which other servers fetch the MTA-STS policy. An A record also works.",
         );
         records.push(host.check(RecordType::A, |found| !found.is_empty()).await);
         records
@@ -213,8 +222,9 @@ impl<'a> DomainZone<'a> {
     async fn autodiscovery(&self) -> Vec<DnsRecord> {
         let mut records = Vec::new();
         let (own, hosts, first) = (self.name, self.hosts, self.first_host());
-        let mail = "Mail programs find the server by the address alone.";
-        let calendars = "So do programs with calendars and contacts.";
+        let mail = "Lets mail clients find the server from the email address.";
+        let calendars =
+            "Lets calendar and contacts clients find the server from the email address.";
         for (service, port, text) in [
             ("_submissions", 465, mail),
             ("_imaps", 993, mail),
@@ -230,7 +240,7 @@ impl<'a> DomainZone<'a> {
             records.push(service.check(RecordType::SRV, is_ours).await);
         }
         for service in ["_caldavs", "_carddavs"] {
-            let text = "Where on the server these programs begin (RFC 6764).";
+            let text = "The path of the CalDAV and CardDAV service on the server (RFC 6764).";
             let path = self.record(
                 format!("{service}._tcp.{own}"),
                 "TXT",
@@ -244,7 +254,7 @@ impl<'a> DomainZone<'a> {
             );
         }
         let host = format!("autoconfig.{own}");
-        let text = "Thunderbird and its relatives ask there how to reach the server.";
+        let text = "Thunderbird and related clients fetch their settings from this host.";
         let autoconfig = self.record(host, "CNAME", first.to_owned(), false, text);
         records.push(autoconfig.check(RecordType::A, |found| !found.is_empty()).await);
         records
@@ -307,7 +317,7 @@ impl Mta {
             kind: "A",
             value: String::new(),
             needed: true,
-            text: "The address by which the Internet reaches this server.",
+            text: "The public IP address of this server.",
         };
         let is_public = |text: &String| text.parse().is_ok_and(|address| !is_internal(address));
         let mut own = expected.check(RecordType::A, |found| found.iter().any(is_public)).await;
@@ -318,7 +328,7 @@ impl Mta {
             .filter(|address| !is_internal(*address))
             .collect();
         if own.state == RecordState::Wrong {
-            own.text = "This address is known inside your network only.".to_owned();
+            own.text = "The name resolves only to a private IP address.".to_owned();
         }
         let reverse = addresses.iter().map(|address| {
             let zone = if address.is_ipv4() { "in-addr.arpa" } else { "ip6.arpa" };
@@ -328,7 +338,8 @@ impl Mta {
                 kind: "PTR",
                 value: host.to_owned(),
                 needed: true,
-                text: "Many servers take no mail from an address that has no name. Your Internet provider sets it.",
+                text: "Many servers reject mail from an IP address without reverse DNS. Your \
+                     Internet provider sets this record.",
             };
             expected.check(RecordType::PTR, |found| found.iter().any(|name| name == host))
         });
@@ -347,7 +358,9 @@ impl Mta {
             kind: "TLSA",
             value: format!("3 1 1 {}", certificate.spki_hash),
             needed: true,
-            text: "The key of this server's certificate, for senders that check it by DNS. Only for a zone that is signed (DNSSEC), and a wrong one keeps mail away: change it before each new certificate, or remove it.",
+            text: "The public key of this server's certificate, for senders that use DANE. Publish \
+                 it only in a zone signed with DNSSEC. A wrong record blocks incoming mail, so \
+                 update or remove it before each certificate change.",
         };
         // Other kinds of record, such as one for a CA (2 1 1), cannot be checked against this
         // certificate alone.
@@ -391,7 +404,7 @@ impl Mta {
         addresses: &[IpAddr],
     ) -> DnsRecord {
         let is_spf = |text: &&String| text.to_ascii_lowercase().starts_with("v=spf1");
-        let text = "Which servers may send mail of this domain.";
+        let text = "Lists the servers that may send mail for this domain (SPF).";
         let expected = ExpectedRecord {
             resolver,
             name: domain.name.clone(),
@@ -426,15 +439,19 @@ impl Mta {
                     let outcome = check_spf(&dns, *address, host, &domain.name, deadline).await;
                     if !matches!(outcome, AuthResult::Pass | AuthResult::TempError) {
                         record.state = RecordState::Wrong;
-                        record.text =
-                            format!("It does not let {address} send, which is this server.");
+                        record.text = format!(
+                            "The SPF record does not authorise {address}, which is the \
+                                 address of this server."
+                        );
                     }
                 }
             }
             _ => {
                 record.state = RecordState::Wrong;
                 record.text =
-                    "There are several, and then none of them counts: make one of them.".to_owned();
+                    "The domain has several SPF records, which makes all of them invalid. Merge \
+                     them into one."
+                        .to_owned();
             }
         }
         record

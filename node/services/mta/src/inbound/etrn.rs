@@ -56,7 +56,7 @@ impl Mta {
                 }
             }
         }
-        tracing::info!(target: "mail", domain = domain.name, messages = tried, "another server asks for its mail");
+        tracing::info!(target: "mail", domain = domain.name, messages = tried, "ETRN received, flushing the queue for the domain");
         Reply::QueueStarted
     }
 }

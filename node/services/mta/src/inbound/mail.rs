@@ -78,6 +78,6 @@ impl SubmissionState {
     pub(super) fn hold_detail(&self) -> Option<String> {
         self.options
             .hold_until
-            .map(|until| format!("its sender has it held until {}", date_time(until)))
+            .map(|until| format!("scheduled by the sender for {}", date_time(until)))
     }
 }

@@ -13,7 +13,8 @@ impl Mta {
     /// Delivers a notification like any other message. On success, a quorum has it on disk.
     pub async fn notify_administrators(&self, subject: &str, text: &str) -> Result<(), String> {
         let to = Address::postmaster(&self.directory.cluster_name());
-        let refused = |reply: Reply| format!("it is refused with code {}", reply.code());
+        let refused =
+            |reply: Reply| format!("the notification was rejected with code {}", reply.code());
         let targets = self.targets(false, &to).map_err(refused)?;
         let (id, at) = (self.env.random.u128(), self.env.clock.now());
         let own = to.to_string();

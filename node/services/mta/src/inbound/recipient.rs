@@ -145,7 +145,7 @@ impl Mta {
             };
         }
         if let Some(limit) = &resolution.limit {
-            tracing::warn!(target: "warning", ?limit, address = %address, "recipient cannot be resolved");
+            tracing::warn!(target: "warning", ?limit, address = %address, "cannot resolve the recipient");
             return Err(Reply::Loop);
         }
         let mut targets = resolution.targets;
@@ -229,7 +229,7 @@ pub(super) fn is_report_address(directory: &Directory, address: &Address) -> boo
 
 /// Logs a store error and returns the SMTP reply for it.
 pub(super) fn store_error_reply(error: &StoreError) -> Reply {
-    tracing::error!(target: "error", %error, "mail cannot be taken");
+    tracing::error!(target: "error", %error, "cannot accept mail: store error");
     match error {
         StoreError::Storage(_) => Reply::DiskFull,
         StoreError::Unavailable(_) | StoreError::Unreachable(_) | StoreError::Damaged(_) => {

@@ -43,7 +43,8 @@ impl Mta {
             (Some(Some(named)), _) if directory.is_address_of(user, &named) => Ok(message),
             (None, Some(own)) => Ok([format!("Sender: <{own}>\r\n").as_bytes(), &message].concat()),
             _ => {
-                let text = "who writes for somebody else has his own address as Sender";
+                let text = "when sending on behalf of another user, the Sender field must \
+                            contain your own address";
                 Err(Rejection::new(Reply::BadHeader, text))
             }
         }

@@ -60,7 +60,7 @@ impl Mta {
                 accept()
             }
             CalloutResult::Unavailable(reason) => {
-                tracing::warn!(target: "warning", to = text, why = reason, "the server that has other recipients does not answer");
+                tracing::warn!(target: "warning", to = text, why = reason, "recipient verification failed: the split-domain server is unavailable");
                 Err(Reply::CalloutFailed)
             }
         })
@@ -73,7 +73,7 @@ impl Mta {
                     .verify_recipient(relay, address)
                     .await
             }
-            None => CalloutResult::Unavailable("DNS is not used".to_owned()),
+            None => CalloutResult::Unavailable("no DNS resolver is available".to_owned()),
         }
     }
 

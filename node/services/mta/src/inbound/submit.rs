@@ -76,7 +76,7 @@ impl Mta {
             SubmissionError::Forbidden(rejection_text(&Reply::AccountDisabled.into()))
         })?;
         if !self.auth.is_allowed(account.id, &LoginOrigin::new(Service::Submission, client)) {
-            tracing::info!(target: "security", user = ?account.name, from = %client, "an access rule forbids sending");
+            tracing::info!(target: "security", user = ?account.name, from = %client, "submission denied by an access rule");
             let reason =
                 "a rule of your administrator does not let you send mail from this network";
             return Err(SubmissionError::Forbidden(reason.to_owned()));
@@ -189,7 +189,7 @@ impl Mta {
             Ok(Response::Refused(Refusal::OverQuota(_))) => Reply::TooManyHeld,
             Ok(Response::Refused(Refusal::Limit(_))) => Reply::TooManyRecipients,
             Ok(other) => {
-                tracing::error!(target: "error", ?other, "the store refused a message");
+                tracing::error!(target: "error", ?other, "the store rejected a message");
                 Reply::StoreUnavailable
             }
             Err(error) => store_error_reply(&error),

@@ -50,7 +50,7 @@ impl Mta {
             complete_submission(&transaction.message, sender.as_deref(), &self.host, &id, at)?;
         let unowned = done.originators.iter().find(|a| !self.may_send_from(user.account, a));
         if let Some(unowned) = unowned {
-            tracing::info!(target: "security", user = ?user.name, claimed = ?unowned, "From or Sender of somebody else");
+            tracing::info!(target: "security", user = ?user.name, claimed = ?unowned, "From or Sender address not owned by the user");
             let detail = Some(self.explain_unowned_address(user.account, unowned));
             return Err(Rejection { reply: Reply::FromNotOwned, detail });
         }
@@ -73,9 +73,12 @@ impl Mta {
         };
         match self.directory.group_to_send_as(user, address) {
             Some(group) => format!(
-                "{address}; an administrator can let the members of the group {group} send as it"
+                "{address}; an administrator can allow the members of the group {group} to send \
+                 as this address"
             ),
-            None if is_free() => format!("{address}; an administrator can give it to your account"),
+            None if is_free() => {
+                format!("{address}; an administrator can add this address to your account")
+            }
             None => address.to_owned(),
         }
     }

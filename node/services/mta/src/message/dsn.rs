@@ -36,14 +36,17 @@ impl DsnAction {
     const fn subject_and_intro(self) -> (&'static str, &'static str) {
         match self {
             Self::Failed => ("Undeliverable", "Your message could not be delivered to:"),
-            Self::Delayed => {
-                ("Delayed", "Your message is late. Nothing is to be done, it is tried again for:")
-            }
+            Self::Delayed => (
+                "Delayed",
+                "Delivery is delayed. You do not need to resend your message. The server \
+                     will keep trying to deliver it to:",
+            ),
             Self::Relayed => (
                 "Relayed",
-                "Your message was handed on to a host that sends no further reports, for:",
+                "Your message was relayed to a server that does not send delivery notifications. \
+                 The recipients are:",
             ),
-            Self::Delivered => ("Delivered", "Your message is in the mailbox of:"),
+            Self::Delivered => ("Delivered", "Your message was delivered to:"),
         }
     }
 }
@@ -173,7 +176,8 @@ fn human_readable_part(spec: &DsnSpec<'_>) -> String {
             );
         }
         if action == DsnAction::Delayed {
-            let _ = write!(text, "\r\nIt is given up at {}.\r\n", date_time(spec.expires));
+            let _ =
+                write!(text, "\r\nDelivery will be retried until {}.\r\n", date_time(spec.expires));
         }
     }
     text

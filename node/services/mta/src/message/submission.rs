@@ -46,7 +46,7 @@ pub fn complete_submission(
     let has_address =
         |field: Field<'_>| claims.get(&field).is_none_or(|claim| !claim.addresses.is_empty());
     if !header.all("From").any(has_address) {
-        let missing = "From is missing; write it as From: Name <name@example.net>";
+        let missing = "the From field is missing; write it as From: Name <name@example.net>";
         let sender = sender.ok_or_else(|| Rejection::new(Reply::BadHeader, missing))?;
         out.line("From", &format!("<{sender}>"));
     }
@@ -166,7 +166,8 @@ impl HeaderWriter {
             LastField::Addresses => {
                 let line = originator::excerpt(String::from_utf8_lossy(line).trim_end());
                 let text = format!(
-                    "the line {line:?} is no field; begin it with a space if it belongs to the one before, or put an empty line before the text"
+                    "the line {line:?} is not a header field; indent it if it continues the \
+                     previous field, or put an empty line before the body"
                 );
                 Err(Rejection::new(Reply::BadHeader, text))
             }

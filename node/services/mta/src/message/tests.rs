@@ -82,7 +82,7 @@ fn submitted_messages_are_completed_or_rejected() {
         (
             "From: a@x.test\r\n<b@x.test>\r\nTo: c@x.test\r\n\r\n",
             Reply::BadHeader,
-            "the line \"<b@x.test>\" is no field; begin it with a space if it belongs to the one before, or put an empty line before the text",
+            "the line \"<b@x.test>\" is not a header field; indent it if it continues the previous field, or put an empty line before the body",
         ),
     ] {
         let refusal = complete_submission(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT)
@@ -94,7 +94,7 @@ fn submitted_messages_are_completed_or_rejected() {
         );
     }
     let missing_from = complete_submission(b"\r\nhi\r\n", None, "h.test", "id", AT).unwrap_err();
-    let detail = "From is missing; write it as From: Name <name@example.net>";
+    let detail = "the From field is missing; write it as From: Name <name@example.net>";
     assert_eq!(missing_from, Rejection::new(Reply::BadHeader, detail));
     let message = b"From: a@x.test\r\nSender: b@x.test\r\n\r\n";
     let claimed = complete_submission(message, None, "h.test", "id", AT).unwrap().originators;

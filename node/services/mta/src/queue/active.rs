@@ -125,7 +125,7 @@ impl<'a> ActiveEntry<'a> {
                 Err(LoadError::Damaged(text))
             }
             Err(error) => {
-                tracing::warn!(target: "warning", id = id.0, %error, "a queued message cannot be read now");
+                tracing::warn!(target: "warning", id = id.0, %error, "cannot read a queued message; will retry");
                 Err(LoadError::Unavailable)
             }
         }
@@ -211,7 +211,7 @@ impl<'a> ActiveEntry<'a> {
             let due = progress.due.unwrap_or(self.entry.accepted);
             let released =
                 self.context.stores.request_in(self.store, self.reschedule_request(due)).await;
-            tracing::debug!(target: "debug", id = self.entry.id.0, given = ?released, "a queued message was given back");
+            tracing::debug!(target: "debug", id = self.entry.id.0, given = ?released, "released a queued message");
         }
         drop(progress);
         // The task waits before it ends, because an immediate retry of the untried recipients would

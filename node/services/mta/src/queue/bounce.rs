@@ -96,7 +96,7 @@ impl EntryUpdate {
             }
             DeliveryOutcome::Sent { host, supports_dsn } => {
                 if notify & SUCCESS != 0 && !supports_dsn {
-                    let text = format!("taken by {host}");
+                    let text = format!("accepted by {host}");
                     self.add_dsn(state, DsnAction::Relayed, &DeliveryFailure::local("2.1.9", text));
                 }
                 SpoolOutcome::Done
@@ -109,8 +109,11 @@ impl EntryUpdate {
             DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure)
                 if expired =>
             {
-                let text =
-                    format!("given up after {} hours: {}", age.as_secs() / 3600, failure.text);
+                let text = format!(
+                    "message expired after {} hours in the queue: {}",
+                    age.as_secs() / 3600,
+                    failure.text
+                );
                 let status = "5.4.7".to_owned();
                 self.bounce(
                     state,

@@ -89,19 +89,19 @@ pub(super) enum ClientError {
     #[error("{0}")]
     Protocol(&'static str),
     /// The next hop refused the session.
-    #[error("refused: {0}")]
+    #[error("session rejected: {0}")]
     Refused(String),
     /// The next hop advertised STARTTLS but refused the command.
-    #[error("STARTTLS was refused: {0}")]
+    #[error("STARTTLS was rejected: {0}")]
     StartTlsRefused(String),
     /// The next hop advertised STARTTLS, but the handshake failed.
     #[error("the TLS handshake failed: {0}")]
     Handshake(String),
     /// The next hop is this host.
-    #[error("the next hop calls itself by our own name")]
+    #[error("the remote server greeted with this server's own host name (mail loop)")]
     Loop,
     /// The service is shutting down, or another node may now send the message.
-    #[error("this node sends the message no more")]
+    #[error("delivery was interrupted on this node")]
     Stopped,
 }
 
@@ -226,7 +226,9 @@ impl SmtpClient {
             RelayTls::StartTls => {
                 client.greet(helo_name).await?;
                 if !client.extensions.start_tls {
-                    return Err(ClientError::Refused("it offers no STARTTLS".to_owned()));
+                    return Err(ClientError::Refused(
+                        "the remote server does not offer STARTTLS".to_owned(),
+                    ));
                 }
                 client = client.start_tls(tls, to, helo_name).await?;
             }
@@ -240,7 +242,7 @@ impl SmtpClient {
 
     /// Authenticates with PLAIN (RFC 4616) if it is advertised, and with LOGIN otherwise.
     async fn authenticate(&mut self, user: &str, password: &str) -> Result<(), ClientError> {
-        const SECRET: &str = "(the password)";
+        const SECRET: &str = "(credentials hidden)";
         let encoded = |text: &str| STANDARD.encode(text);
         let response = if self.extensions.auth_plain {
             let plain = encoded(&format!("\0{user}\0{password}"));
@@ -258,7 +260,7 @@ impl SmtpClient {
         match response.code {
             235 => Ok(()),
             _ => Err(ClientError::Refused(format!(
-                "the sign-on as {user} is refused: {}",
+                "authentication as {user} failed: {}",
                 response.text()
             ))),
         }
@@ -313,7 +315,9 @@ impl SmtpClient {
             return Err(ClientError::StartTlsRefused(response.text()));
         }
         if !self.buffer.is_empty() {
-            return Err(ClientError::Protocol("it sent something behind STARTTLS"));
+            return Err(ClientError::Protocol(
+                "the remote server sent unexpected data after STARTTLS",
+            ));
         }
         self = self.handshake(config, (address, host)).await?;
         // With TLS 1.3, a server's rejection of the handshake is seen only at this first read.
@@ -385,7 +389,7 @@ impl SmtpClient {
                 return Ok(response);
             }
             match self.stream.read(&mut block).await? {
-                0 => return Err(ClientError::Io("it closed the connection".into())),
+                0 => return Err(ClientError::Io("the remote server closed the connection".into())),
                 n => self.buffer.extend_from_slice(block.get(..n).unwrap_or_default()),
             }
         }
@@ -476,7 +480,9 @@ impl SmtpClient {
 fn early_rejection(response: SmtpResponse) -> Result<Option<SmtpResponse>, ClientError> {
     match response.is_transient() || response.is_permanent() {
         true => Ok(Some(response)),
-        false => Err(ClientError::Protocol("it answered before it had the message")),
+        false => {
+            Err(ClientError::Protocol("the remote server replied before the end of the message"))
+        }
     }
 }
 

@@ -115,7 +115,7 @@ impl DaneResolver {
         let root = timeout(DNS_TIMEOUT, lookup_secure(&dns, ".", RecordType::DNSKEY)).await;
         let dns = matches!(root, Ok(Ok(Some(_)))).then_some(dns);
         if dns.is_none() {
-            tracing::info!(target: "operation", %server, "the name server passes no signatures on: keys of mail hosts are not checked by DNS (DANE)");
+            tracing::info!(target: "operation", %server, "the DNS resolver does not return DNSSEC signatures; DANE is disabled");
         }
         *self.probe.lock() = Some(DnssecProbe { server, at: now, dns: dns.clone() });
         dns
@@ -135,7 +135,7 @@ impl DaneResolver {
         }
         // A timeout defers the mail, because an attacker could otherwise force a downgrade by
         // blocking this response.
-        let timed_out = |_| DaneResult::TempError("the name server takes too long".to_owned());
+        let timed_out = |_| DaneResult::TempError("the DNS lookup timed out".to_owned());
         timeout(DNS_TIMEOUT, lookup_tlsa(&dns, host)).await.unwrap_or_else(timed_out)
     }
 }
@@ -253,7 +253,9 @@ impl ServerCertVerifier for DaneVerifier {
             let verifier = builder.build().map_err(|error| Error::General(error.to_string()))?;
             return verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
         }
-        Err(Error::General("DNS names another key for this host (DANE)".to_owned()))
+        Err(Error::General(
+            "the certificate does not match the TLSA records of the host (DANE)".to_owned(),
+        ))
     }
 
     fn verify_tls12_signature(

@@ -54,7 +54,7 @@ impl Destinations {
         let total = self.total.clone().acquire_owned().await;
         match (domain_permit, total) {
             (Ok(domain), Ok(total)) => Ok(ConnectionPermit { _domain: domain, _total: total }),
-            _ => Err(DeliveryFailure::local("4.3.2", "the service is stopping")),
+            _ => Err(DeliveryFailure::local("4.3.2", "the service is shutting down")),
         }
     }
 

@@ -51,7 +51,7 @@ impl QueueContext {
         };
         let Some(signer) = self.signer(domain.id, &domain.name).await else { return String::new() };
         sign(&signer, message).unwrap_or_else(|error| {
-            tracing::warn!(target: "warning", domain = %domain.name, error, "a message is not signed");
+            tracing::warn!(target: "warning", domain = %domain.name, error, "cannot add a DKIM signature to a message");
             String::new()
         })
     }

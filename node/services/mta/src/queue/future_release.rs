@@ -49,15 +49,18 @@ impl QueueContext {
     fn cancel_reason(&self, owner: AccountId, from: &str) -> Option<&'static str> {
         let now = self.env.clock.now();
         if self.directory.account(owner).is_none_or(|account| account.has_left(now)) {
-            return Some("it was held, and its sender's account is disabled or removed");
+            return Some(
+                "scheduled message cancelled: the sender's account is disabled or deleted",
+            );
         }
         let directory = &self.directory;
         let is_authorised =
             directory.may_send_as(owner, from) || directory.sends_for(owner, from).is_some();
         if !from.is_empty() && !is_authorised {
-            return Some("it was held, and its sender may not use the address any more");
+            return Some("scheduled message cancelled: the sender may no longer use the address");
         }
-        is_locked(directory, owner).then_some("it was held, and its sender is locked")
+        is_locked(directory, owner)
+            .then_some("scheduled message cancelled: the sender's account is locked for sending")
     }
 
     /// Notifies the owner that a held message will not be sent, because it still appears in the
@@ -67,8 +70,11 @@ impl QueueContext {
         let delivery = derive_id(&format!("{:032x} unsent", held.id.0));
         let from = Address::postmaster(&self.directory.cluster_name()).to_string();
         let text = format!(
-            "Your message that was to go on {} was sent to nobody: by then your account was disabled or locked for sending, or the address was no longer yours.\n\n\
-             It is still among your sent mail. Ask your administrator, and send it again.\n",
+            "Your message scheduled for {} was not sent to any recipient. At that time your \
+             account was disabled or locked for sending, or you were no longer allowed to use \
+             the sender address.\n\n\
+             The message is still in your Sent folder. Contact your administrator, then send it \
+             again.\n",
             date_time(held.send_at)
         );
         let message = Notification {
@@ -77,7 +83,7 @@ impl QueueContext {
             at: self.env.clock.now(),
             from: &from,
             to: &held.sender,
-            subject: "A waiting message was not sent",
+            subject: "A scheduled message was not sent",
             text: &text,
         }
         .build();

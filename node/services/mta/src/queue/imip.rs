@@ -46,7 +46,7 @@ fn object_name(uid: &str, is_taken: bool) -> String {
 
 /// Returns the tracking note for a message that leaves the calendar unchanged.
 fn unchanged_note(reason: impl std::fmt::Display) -> String {
-    format!("The calendar stays as it is. {reason}")
+    format!("The calendar was not updated. {reason}")
 }
 
 /// The calendar update that results from a message.
@@ -212,10 +212,10 @@ impl QueueContext {
         }
         let skip = |reason: &str| Ok(Some(unchanged_note(reason)));
         if is_junk {
-            return skip("The message is in Junk.");
+            return skip("The message is in the Junk folder.");
         }
         if !invitation.is_internal && !invitation.is_authenticated {
-            return skip("Nothing proves who has sent the message.");
+            return skip("The sender is not authenticated.");
         }
         let uid = &invitation.uid;
         for attempt in 0..MAX_CONFLICT_RETRIES {
@@ -227,7 +227,7 @@ impl QueueContext {
                 && existing.is_none()
                 && !is_known_correspondent(&self.directory, &invitation.address)
             {
-                return skip("Nobody here has written to its sender.");
+                return skip("No local user has sent mail to this sender.");
             }
             let stored = existing.as_ref().and_then(|object| object.content.clone());
             let (account, message) = (AccountId(mailbox.0), invitation.clone());
@@ -244,14 +244,14 @@ impl QueueContext {
             let name =
                 existing.map_or_else(|| object_name(uid, attempt > 0), |object| object.row.name);
             match self.store_update(mailbox, &folder, (name, precondition), change).await? {
-                UpdateResult::Stored => return Ok(Some("The calendar has it.".to_owned())),
+                UpdateResult::Stored => return Ok(Some("The calendar was updated.".to_owned())),
                 UpdateResult::Conflict => {}
                 UpdateResult::Rejected(reason) => return skip(&reason),
             }
         }
         // After repeated conflicts the calendar update is skipped, so that it does not delay
         // delivery of the message.
-        skip("Others change the same event all the time.")
+        skip("The update repeatedly conflicted with other changes to the event.")
     }
 
     async fn create_mailbox(&self, mailbox: MailboxId) -> Result<(), String> {
@@ -303,7 +303,7 @@ impl QueueContext {
                         return Ok(all);
                     }
                 }
-                Ok(other) => return Err(format!("the calendar cannot be read: {other:?}")),
+                Ok(other) => return Err(format!("cannot read the calendar: {other:?}")),
                 Err(error) => return Err(error.to_string()),
             }
         }
@@ -334,7 +334,7 @@ impl QueueContext {
             }
             Ok(Response::Refused(refusal)) if refusal.is_transient() => Err(refusal.to_string()),
             Ok(Response::Refused(refusal)) => {
-                Ok(UpdateResult::Rejected(format!("It is refused: {refusal}.")))
+                Ok(UpdateResult::Rejected(format!("The update was rejected: {refusal}.")))
             }
             Ok(other) => Ok(UpdateResult::Rejected(format!("{other:?}"))),
             Err(error) => Err(error.to_string()),

@@ -225,7 +225,7 @@ impl QueueContext {
         let recipient = &state.recipient;
         let resolution = self.resolve(recipient);
         if resolution.limit.is_some() {
-            return Err(DeliveryFailure::local("5.4.6", "the address leads round in circles"));
+            return Err(DeliveryFailure::local("5.4.6", "alias or forwarding loop"));
         }
         let (mailboxes, relay, delegates) = (Vec::new(), Vec::new(), Vec::new());
         let mut route =
@@ -253,7 +253,7 @@ impl QueueContext {
                 let (_, status, text) = Reply::RecipientHasLeft.parts();
                 return Err(DeliveryFailure::local(status, text));
             }
-            return Err(DeliveryFailure::local("5.1.1", "there is no such mailbox"));
+            return Err(DeliveryFailure::local("5.1.1", "the mailbox does not exist"));
         }
         Ok(route)
     }
@@ -306,10 +306,10 @@ impl QueueContext {
         match self.stores.without_archiving().request_in(store, request).await {
             Ok(Response::Accepted { .. }) => DeliveryOutcome::Delivered(None),
             Ok(other) => {
-                tracing::error!(target: "error", ?other, "the store refused a message");
+                tracing::error!(target: "error", ?other, "the store rejected a message");
                 DeliveryOutcome::Deferred(DeliveryFailure::local(
                     "4.3.0",
-                    "the store refused the message",
+                    "the store rejected the message",
                 ))
             }
             Err(error) => store_error_outcome(&error),
@@ -324,7 +324,8 @@ fn calendar_notes<'a>(outcomes: impl Iterator<Item = &'a DeliveryOutcome>) -> Op
         _ => None,
     });
     let notes: Vec<&str> = notes.collect::<BTreeSet<_>>().into_iter().collect();
-    (!notes.is_empty()).then(|| format!("into the mailbox. {}", notes.join(" For others: ")))
+    (!notes.is_empty())
+        .then(|| format!("into the mailbox. {}", notes.join(" For other recipients: ")))
 }
 
 /// Returns the address for the `Delivered-To` field, if the mailbox should get one. If aliases were

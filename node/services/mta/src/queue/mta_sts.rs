@@ -130,7 +130,7 @@ impl QueueContext {
         let text = match timeout(FETCH_TIMEOUT, self.fetch_policy(domain)).await {
             Ok(Ok(text)) => text,
             Ok(Err(error)) => {
-                tracing::info!(target: "mail", domain, error, "the domain's policy for encrypted mail (MTA-STS) cannot be read");
+                tracing::info!(target: "mail", domain, error, "cannot fetch the domain's MTA-STS policy");
                 return stored;
             }
             Err(_) => return stored,
@@ -146,7 +146,7 @@ impl QueueContext {
         if let Err(error) =
             self.directory.change(Actor::System("mail policies".to_owned()), change).await
         {
-            tracing::debug!(target: "debug", %error, domain, "a policy is not kept");
+            tracing::debug!(target: "debug", %error, domain, "cannot cache an MTA-STS policy");
         }
         Some(policy)
     }
@@ -162,7 +162,7 @@ impl QueueContext {
             .into_iter()
             .filter(|one| is_public(*one))
             .collect();
-        let mut last_error = "its host has no address on the Internet".to_owned();
+        let mut last_error = "the policy host has no public IP address".to_owned();
         for address in addresses {
             match get(SocketAddr::new(address, 443), &host, self.sts.tls()?).await {
                 Ok(text) => return Ok(text),
@@ -187,7 +187,7 @@ async fn get(
     };
     let response = http_client::get(endpoint, "/.well-known/mta-sts.txt", MAX_POLICY_SIZE).await?;
     if response.status() != StatusCode::OK {
-        return Err(format!("{host} answers with {}", response.status()));
+        return Err(format!("{host} returned HTTP status {}", response.status()));
     }
     Ok(String::from_utf8_lossy(response.body()).into_owned())
 }

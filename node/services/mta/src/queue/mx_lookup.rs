@@ -27,13 +27,13 @@ impl QueueContext {
         };
         match self.resolver.next_hops(domain, &self.host).await {
             NextHops::Hosts(hosts) => Ok(hosts),
-            NextHops::NullMx => failed("5.1.10", "the domain takes no mail (null MX)"),
+            NextHops::NullMx => failed("5.1.10", "the domain does not accept mail (null MX)"),
             NextHops::NoDomain => {
-                failed("5.1.2", "there is no such domain, or it has no mail host")
+                failed("5.1.2", "the domain does not exist or has no mail server")
             }
-            NextHops::Loop => failed("5.4.6", "mail for this domain comes back to this host"),
+            NextHops::Loop => failed("5.4.6", "mail for this domain loops back to this server"),
             NextHops::Unavailable(text) => {
-                let text = format!("DNS has no answer for the domain at the moment: {text}");
+                let text = format!("temporary DNS failure for the domain: {text}");
                 Err(DeliveryOutcome::Deferred(DeliveryFailure::local("4.4.3", text)))
             }
         }

@@ -49,7 +49,7 @@ impl QueueContext {
             error => return error,
         };
         let Candidate { host, address } = to;
-        tracing::warn!(target: "warning", %host, %address, ?reason, "STARTTLS failed, sending in clear");
+        tracing::warn!(target: "warning", %host, %address, ?reason, "STARTTLS failed, sending without TLS");
         connect(None).await
     }
 }

@@ -53,7 +53,7 @@ impl Prober<'_> {
             Ok(address) => vec![address],
             Err(_) => self.resolver.addresses(&relay.host).await?,
         };
-        let mut last_error = format!("{} has no address", relay.host);
+        let mut last_error = format!("{} has no IP address", relay.host);
         for address in addresses {
             let address = SocketAddr::new(address, relay.port);
             match SmtpClient::connect_relay(address, self.host, relay, &CancellationToken::new())
@@ -88,7 +88,7 @@ impl Prober<'_> {
         };
         match timeout(PROBE_TIMEOUT, probe).await {
             Ok(result) => result.unwrap_or_else(|result| result),
-            Err(_) => CalloutResult::Unavailable("it takes too long".to_owned()),
+            Err(_) => CalloutResult::Unavailable("timed out".to_owned()),
         }
     }
 
@@ -129,7 +129,7 @@ impl Prober<'_> {
             Ok(())
         };
         let outcome = timeout(PROBE_TIMEOUT, probe).await;
-        let outcome = outcome.unwrap_or_else(|_| Err("it takes too long".to_owned()));
+        let outcome = outcome.unwrap_or_else(|_| Err("timed out".to_owned()));
         let transcript = transcript.lock().clone();
         ConnectionTest { transcript, problem: outcome.err().unwrap_or_default() }
     }

@@ -37,7 +37,10 @@ impl RelayTarget {
             false => {
                 let secret = auth.and_then(|auth| auth.unseal(Relay::SECRET_CONTEXT, &password));
                 let secret = secret.and_then(|secret| String::from_utf8(secret).ok());
-                Some((user, secret.ok_or("its password cannot be read: set it anew")?))
+                Some((
+                    user,
+                    secret.ok_or("its stored password cannot be read; enter the password again")?,
+                ))
             }
         };
         Ok(Self { host, port, tls_mode, tls, credentials, dkim, transcript: None })

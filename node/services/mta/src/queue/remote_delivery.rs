@@ -77,7 +77,8 @@ struct Attempt<'a> {
 
 impl<'a> Attempt<'a> {
     fn new(context: &'a QueueContext, hosts: &'a [String], relay: Option<&'a RelayTarget>) -> Self {
-        let failure = DeliveryFailure::local("4.4.1", "no host could be tried");
+        let failure =
+            DeliveryFailure::local("4.4.1", "no mail server was available for a delivery attempt");
         Self {
             hosts,
             relay,
@@ -150,7 +151,7 @@ impl QueueContext {
         let relay = match self.relay(job.domain, &job.active.entry.envelope.sender) {
             Ok(relay) => relay,
             Err(text) => {
-                let text = format!("the relay host cannot be used: {text}");
+                let text = format!("the smart host cannot be used: {text}");
                 return DeliveryOutcome::Deferred(DeliveryFailure::local("4.3.5", text));
             }
         };
@@ -232,7 +233,7 @@ impl QueueContext {
                     break;
                 }
                 Err(ClientError::Loop) => {
-                    let text = "mail for this domain comes back to this host";
+                    let text = "mail for this domain loops back to this server";
                     return DeliveryOutcome::Failed(DeliveryFailure::local("5.4.6", text));
                 }
                 Err(error) => attempt.record_connect_error(&candidate, &error),
@@ -259,15 +260,14 @@ impl QueueContext {
             // This is a local configuration error, which an administrator can fix while the mail is
             // queued.
             if relay.is_some() {
-                let text = format!("the relay host {hosts} has no address that can be used");
+                let text = format!("the smart host {hosts} has no usable IP address");
                 return DeliveryOutcome::Deferred(DeliveryFailure::local("4.4.4", text));
             }
-            let text =
-                format!("no mail host of the domain has an address that can be used: {hosts}");
+            let text = format!("no mail server of the domain has a usable IP address: {hosts}");
             return DeliveryOutcome::Failed(DeliveryFailure::local("5.4.4", text));
         }
         if let Some(text) = candidates.dns_error {
-            let text = format!("DNS has no answer for a mail host at the moment: {text}");
+            let text = format!("temporary DNS failure for a mail server: {text}");
             cause.add(FailureRank::NoRoute, DeliveryFailure::local("4.4.3", text));
         }
         if !reached {

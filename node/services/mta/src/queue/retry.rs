@@ -26,7 +26,7 @@ impl DeliveryFailure {
     pub(crate) fn into_temporary(mut self) -> Self {
         if let Some(rest) = self.status.strip_prefix('5') {
             self.status = format!("4{rest}");
-            self.text.push_str(" (asked in clear, because TLS with this host does not work)");
+            self.text.push_str(" (attempted without TLS, because TLS with this host failed)");
         }
         self
     }

@@ -27,7 +27,7 @@ impl QueueContext {
         let Some(author) = author.filter(|id| self.directory.account(*id).is_some()) else {
             return DeliveryOutcome::Failed(DeliveryFailure::local(
                 "5.1.1",
-                "there is no such mailbox",
+                "the mailbox does not exist",
             ));
         };
         let mailbox = MailboxId(author.0);

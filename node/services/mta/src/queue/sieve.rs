@@ -188,7 +188,7 @@ impl QueueContext {
                     incoming,
                     EventKind::Sorted,
                     false,
-                    "The mail rules of the mailbox do not work, and leave it alone.",
+                    "The mailbox's mail rules failed and were not applied.",
                 );
                 return Ok(incoming.default_placement(default_folder));
             }
@@ -223,11 +223,11 @@ impl QueueContext {
         for act in result.actions {
             let (destination, flags) = match act {
                 SieveAction::Keep { flags } => {
-                    done.push("keep it".to_owned());
+                    done.push("kept the message".to_owned());
                     (DeliveryFolder::SpecialUse(default_folder), flags)
                 }
                 SieveAction::FileInto { folder, flags } => {
-                    done.push(format!("put it into {:?}", folder.name));
+                    done.push(format!("filed the message into {:?}", folder.name));
                     (
                         self.resolve_folder(incoming.mailbox, folders, &folder, default_folder)
                             .await?,
@@ -235,22 +235,24 @@ impl QueueContext {
                     )
                 }
                 SieveAction::Reject(_) => {
-                    done.push("reject it, which puts it into Junk".to_owned());
+                    done.push("rejected the message (filed into Junk)".to_owned());
                     (DeliveryFolder::SpecialUse(FolderUse::Junk), Vec::new())
                 }
                 SieveAction::Redirect(to) if self.may_forward(incoming, primary, &to).await => {
                     self.redirect(incoming, primary, &to).await?;
-                    done.push(format!("pass it on to {to}"));
+                    done.push(format!("forwarded the message to {to}"));
                     continue;
                 }
                 SieveAction::Redirect(to) => {
-                    done.push(format!("may not pass it on to {to}, and keep it"));
+                    done.push(format!(
+                        "kept the message because forwarding to {to} was not allowed"
+                    ));
                     (DeliveryFolder::SpecialUse(default_folder), Vec::new())
                 }
                 SieveAction::Vacation { to, message } => {
                     if first {
                         self.send_vacation_reply(incoming, &to, &message).await?;
-                        done.push("answer it".to_owned());
+                        done.push("sent an automatic reply".to_owned());
                     }
                     continue;
                 }
@@ -263,11 +265,11 @@ impl QueueContext {
         }
         let kind = if placed.is_empty() { EventKind::Discarded } else { EventKind::Sorted };
         if !is_silent {
-            done.extend(placed.is_empty().then(|| "keep no copy".to_owned()));
+            done.extend(placed.is_empty().then(|| "kept no copy".to_owned()));
             let is_junk = |one: &FolderDelivery| {
                 one.destination == DeliveryFolder::SpecialUse(FolderUse::Junk)
             };
-            let text = format!("The mail rules of the mailbox {}.", done.join(", "));
+            let text = format!("The mailbox's mail rules {}.", done.join(", "));
             self.track(incoming, kind, !placed.is_empty() && placed.iter().all(is_junk), &text);
         }
         Ok(placed)
@@ -323,11 +325,11 @@ impl QueueContext {
                         create_mailboxes(&self.stores, &self.directory, [mailbox].into_iter());
                     created.await.map_err(|error| error.to_string())?;
                 }
-                Ok(other) => return Err(format!("the mailbox cannot be read: {other:?}")),
+                Ok(other) => return Err(format!("cannot read the mailbox: {other:?}")),
                 Err(error) => return Err(error.to_string()),
             }
         }
-        Err("the mailbox cannot be made".to_owned())
+        Err("cannot create the mailbox".to_owned())
     }
 
     async fn resolve_folder(
@@ -432,7 +434,7 @@ impl QueueContext {
         };
         match self.stores.request_in(incoming.store, request).await {
             Ok(Response::Accepted { .. }) => Ok(()),
-            Ok(other) => Err(format!("the store refused a message: {other:?}")),
+            Ok(other) => Err(format!("the store rejected a message: {other:?}")),
             Err(error) => Err(error.to_string()),
         }
     }
@@ -444,11 +446,13 @@ impl QueueContext {
         primary: &str,
         error: &str,
     ) {
-        tracing::info!(target: "warning", user = primary, error, "the mail rules of a user do not work");
+        tracing::info!(target: "warning", user = primary, error, "the user's Sieve script failed");
         let now = self.env.clock.now();
         let text = format!(
-            "Your rules for incoming mail do not work, so messages stay in the INBOX:\n\n    {error}\n\n\
-             Open \"Your account\" on the pages of your mail server, or the program that you write rules with, and save them anew."
+            "Your mail rules failed with the following error, so incoming messages stay in your \
+             Inbox:\n\n    {error}\n\n\
+             Open your rules in the webmail settings, or in the client that you use to edit \
+             them, and save them again."
         );
         let message = Notification {
             host: &self.host,
@@ -456,7 +460,7 @@ impl QueueContext {
             at: now,
             from: primary,
             to: primary,
-            subject: "Your mail rules do not work",
+            subject: "Your mail rules could not be applied",
             text: &text,
         }
         .build();
@@ -469,7 +473,7 @@ impl QueueContext {
             message: Message(message.into()),
         };
         if let Err(error) = self.stores.request(request).await {
-            tracing::debug!(target: "debug", %error, "a user is not told of his rules");
+            tracing::debug!(target: "debug", %error, "cannot notify the user of a Sieve error");
         }
     }
 }

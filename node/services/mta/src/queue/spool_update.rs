@@ -57,7 +57,7 @@ impl ActiveEntry<'_> {
                 // tried.
                 Some(Response::Refused(refusal)) if refusal.is_transient() => {}
                 Some(other) => {
-                    tracing::error!(target: "error", id = self.entry.id.0, ?other, way = ?route, "the outcome of a delivery is refused");
+                    tracing::error!(target: "error", id = self.entry.id.0, ?other, way = ?route, "the store rejected a delivery status update");
                 }
             }
         }
@@ -87,7 +87,7 @@ impl ActiveEntry<'_> {
         }
         let (local, relay) = self.dsn_targets(route);
         if local.is_empty() && relay.is_empty() {
-            tracing::warn!(target: "mail", id = entry.id.0, ?sender, "nobody to report to");
+            tracing::warn!(target: "mail", id = entry.id.0, ?sender, "no recipient for the delivery status notification");
             return None;
         }
         let id = format!("{:016x}.{}", context.env.random.u64(), entry.id.0);
@@ -160,7 +160,7 @@ impl QueueContext {
         let mailboxes = local.map(|recipient| recipient.mailbox);
         let stores = self.stores.with_timeout(STORE_RETRY_DELAY);
         if let Err(error) = create_mailboxes(&stores, &self.directory, mailboxes).await {
-            tracing::error!(target: "error", %error, "a mailbox cannot be made");
+            tracing::error!(target: "error", %error, "cannot create a mailbox");
         }
     }
 
@@ -173,7 +173,7 @@ impl QueueContext {
             match self.stores.call_in(store, call.clone()).await {
                 Ok(response) => return Some(response),
                 Err(error) => {
-                    tracing::error!(target: "error", %error, "the outcome of a delivery cannot be recorded, trying again");
+                    tracing::error!(target: "error", %error, "cannot record the delivery status, retrying");
                 }
             }
             if !self.wait_before_retry().await {

@@ -32,7 +32,7 @@ impl QueueContext {
         match self.dane.lookup(server, (domain, host), now).await {
             DaneResult::Required(tls) => return TlsPolicy::Verified(tls),
             DaneResult::TempError(text) => {
-                let text = format!("{host}: DNS does not say now by which key it is known: {text}");
+                let text = format!("{host}: temporary failure of the TLSA lookup (DANE): {text}");
                 return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
             }
             DaneResult::NotApplicable => {}
@@ -42,7 +42,7 @@ impl QueueContext {
         };
         if !policy.allows(host) {
             let text =
-                format!("the policy of {domain} (MTA-STS) does not name its mail host {host}");
+                format!("the MTA-STS policy of {domain} does not list the mail server {host}");
             return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
         }
         match self.sts.tls() {

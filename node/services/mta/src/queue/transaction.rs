@@ -80,7 +80,7 @@ pub(super) async fn run_transactions(
             return Err(DeliveryFailure::local("4.4.2", format!("{host}: {error}")));
         }
     }
-    tracing::debug!(target: "debug", host, tls = ?client.tls, "transactions ended");
+    tracing::debug!(target: "debug", host, tls = ?client.tls, "transactions finished");
     client.quit().await;
     Ok(())
 }
@@ -117,13 +117,14 @@ impl Requirements {
             let is_international =
                 job.states.get(at).is_some_and(|s| !s.recipient.address.is_ascii());
             let failure = match () {
-                () if too_large => {
-                    DeliveryFailure::local("5.3.4", "the message is too large for the next hop")
-                }
+                () if too_large => DeliveryFailure::local(
+                    "5.3.4",
+                    "the message exceeds the size limit of the remote server",
+                ),
                 () if (self.utf8 || is_international) && !extensions.utf8 => {
                     DeliveryFailure::local(
                         "5.6.7",
-                        "the next hop does not take international addresses (SMTPUTF8)",
+                        "the remote server does not support internationalised addresses (SMTPUTF8)",
                     )
                 }
                 () => continue,
@@ -195,9 +196,9 @@ impl ClientTransaction<'_> {
             // (RFC 2920 §3.1).
             true if data.is_intermediate() => self.client.end_data().await.map(drop),
             false if data.is_intermediate() => self.send_data(&accepted, content).await,
-            false if data.is_positive() => {
-                Err(ClientError::Protocol("it took the message before it had it"))
-            }
+            false if data.is_positive() => Err(ClientError::Protocol(
+                "the remote server reported success before the message was sent",
+            )),
             false => {
                 self.apply_response(&accepted, &data);
                 self.reset().await
@@ -242,7 +243,9 @@ impl ClientTransaction<'_> {
     async fn send_data(&mut self, accepted: &[usize], content: &[u8]) -> Result<(), ClientError> {
         if let Some(early) = self.client.send_data(content).await? {
             self.apply_response(accepted, &early);
-            return Err(ClientError::Protocol("it refused the message before it had all of it"));
+            return Err(ClientError::Protocol(
+                "the remote server rejected the message before the end of data",
+            ));
         }
         if !self.job.active.may_continue() {
             return Err(ClientError::Stopped);
@@ -258,16 +261,16 @@ impl ClientTransaction<'_> {
             Err(error) => error.to_string(),
         };
         tracing::warn!(target: "warning", host = self.host, recipients = accepted.len(), verdict = final_reply,
-            "there was no verdict; the next hop may have the message");
+            "no valid reply to end of data; the message may be delivered more than once");
         let failure = DeliveryFailure {
             status: "4.4.2".to_owned(),
-            text: format!("{}: no answer to the whole message: {final_reply}", self.host),
+            text: format!("{}: no valid reply to end of data: {final_reply}", self.host),
             remote: None,
         };
         for at in accepted {
             self.statuses.decide(*at, DeliveryOutcome::Deferred(failure.clone()));
         }
-        Err(ClientError::Protocol("it did not answer to the message"))
+        Err(ClientError::Protocol("the remote server sent no valid reply to end of data"))
     }
 
     /// Sends RSET if another transaction follows.

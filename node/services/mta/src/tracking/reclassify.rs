@@ -51,7 +51,8 @@ impl MessageTracker {
         if event.what == EventKind::Refused
             && matches!(event.cause.as_str(), "virus" | "attachment")
         {
-            let problem = "It was refused for what it has attached: neither its words nor its sender change that.";
+            let problem = "The message was rejected because of an attachment or a virus. \
+                           Training the spam filter or allowing the sender does not change that.";
             return Some(ReclassifyResult {
                 problem: problem.to_owned(),
                 ..ReclassifyResult::default()
@@ -68,7 +69,11 @@ impl MessageTracker {
         };
         let problem = train(training, samples, is_spam).await.err().unwrap_or_default();
         if problem.is_empty() {
-            let text = if is_spam { "It is learnt as spam." } else { "It is learnt as wanted." };
+            let text = if is_spam {
+                "The spam filter learnt the message as spam."
+            } else {
+                "The spam filter learnt the message as not spam."
+            };
             let TrackingEvent { id, from, to, .. } = event.clone();
             let (at, what, text) =
                 (training.env.clock.now().0, EventKind::Corrected, text.to_owned());
@@ -85,13 +90,16 @@ async fn train(
     is_spam: bool,
 ) -> Result<(), String> {
     if samples.is_empty() {
-        return Err("Nobody here has the message any more, so its words are not known.".to_owned());
+        return Err("The message is no longer in any mailbox, so it cannot be used for training."
+            .to_owned());
     }
     samples.truncate(TrainingSample::MAX);
     samples.iter_mut().for_each(|sample| sample.is_spam = is_spam);
     let change =
         training.directory.change(Actor::System("learning".to_owned()), Change::Train(samples));
-    change.await.map_err(|error| format!("It cannot be learnt now: {error}."))
+    change
+        .await
+        .map_err(|error| format!("The spam filter cannot be trained at the moment: {error}."))
 }
 
 /// Builds training samples from the first copy of the message found in a recipient's mailbox.

@@ -74,10 +74,10 @@ impl HeaderFields {
         value: &Value,
     ) -> Result<(), &'static str> {
         if !self.names.insert(header_property.field.to_ascii_lowercase()) {
-            return Err("the field is given twice");
+            return Err("the header field is specified twice");
         }
         self.text += &header_writer::format_fields(header_property, value)
-            .ok_or("it cannot be written into a header")?;
+            .ok_or("the value is not valid in a header field")?;
         Ok(())
     }
 }
@@ -104,7 +104,7 @@ impl Draft {
                     !header_property.field.to_ascii_lowercase().starts_with("content-")
                 });
             let header_property = header_property
-                .ok_or_else(|| SetError::invalid_property(name, "it cannot be set"))?;
+                .ok_or_else(|| SetError::invalid_property(name, "the property cannot be set"))?;
             header
                 .add(header_property, value)
                 .map_err(|reason| SetError::invalid_property(name, reason))?;
@@ -122,7 +122,7 @@ impl Draft {
             {
                 return Err(SetError::invalid_property(
                     "bodyStructure",
-                    "it says all about the parts",
+                    "bodyStructure cannot be combined with textBody, htmlBody or attachments",
                 ));
             }
             Some(part) => parser.parse_part(part, "bodyStructure", "text/plain", 0)?,
@@ -131,7 +131,7 @@ impl Draft {
         if let Some(duplicate) = root.fields.names.intersection(&header.names).next() {
             return Err(SetError::invalid_property(
                 "bodyStructure",
-                format!("{duplicate} is given twice"),
+                format!("{duplicate} is specified twice"),
             ));
         }
         Ok(Self { header, root })
@@ -183,7 +183,7 @@ impl PartParser<'_> {
                     .iter()
                     .map(|part| self.parse_part(part, name, default_type, MAX_DEPTH))
                     .collect(),
-                _ => Err(SetError::invalid_property(name, "it is a list")),
+                _ => Err(SetError::invalid_property(name, "the value must be an array")),
             };
         let (text, html) = (list("textBody", "text/plain")?, list("htmlBody", "text/html")?);
         let mut files = list("attachments", "application/octet-stream")?;
@@ -193,7 +193,7 @@ impl PartParser<'_> {
             if parts.len() > 1 || parts.iter().any(|part| part.kind != kind) {
                 return Err(SetError::invalid_property(
                     name,
-                    format!("it is one part of the type {kind}"),
+                    format!("the value must be a single part of type {kind}"),
                 ));
             }
         }
@@ -235,7 +235,7 @@ impl PartParser<'_> {
         depth: usize,
     ) -> Result<DraftPart, SetError> {
         let invalid = |reason: &str| SetError::invalid_property(property, reason);
-        let part = part.as_object().ok_or_else(|| invalid("a part is an object"))?;
+        let part = part.as_object().ok_or_else(|| invalid("a part must be an object"))?;
         self.parts += 1;
         if self.parts >= MessageStructure::MAX_PARTS / 2 {
             return Err(SetError::new("tooLarge", "too many parts"));
@@ -244,7 +244,7 @@ impl PartParser<'_> {
             |name: &str, is_valid: fn(&str) -> bool| match part.get(name).unwrap_or(&Value::Null) {
                 Value::Null => Ok(None),
                 Value::String(text) if is_valid(text) => Ok(Some(text.clone())),
-                _ => Err(invalid(&format!("{name} is not allowed so"))),
+                _ => Err(invalid(&format!("{name} has an invalid value"))),
             };
         let is_type =
             |text: &str| text.split_once('/').is_some_and(|(a, b)| is_token(a) && is_token(b));
@@ -272,7 +272,7 @@ impl PartParser<'_> {
             }
             _ => {
                 return Err(invalid(
-                    "a part has one of partId (without charset), blobId and subParts",
+                    "a part must have exactly one of partId (without charset), blobId and subParts",
                 ));
             }
         };
@@ -296,12 +296,12 @@ impl PartParser<'_> {
         let is_complete = value["isTruncated"] != true && value["isEncodingProblem"] != true;
         let text = value["value"].as_str().filter(|_| is_complete);
         let text = text.ok_or_else(|| {
-            SetError::invalid_property("bodyValues", format!("{id} is missing or not whole"))
+            SetError::invalid_property("bodyValues", format!("{id} is missing or incomplete"))
         })?;
         self.remaining_text = self
             .remaining_text
             .checked_sub(text.len())
-            .ok_or_else(|| SetError::new("tooLarge", "too much text"))?;
+            .ok_or_else(|| SetError::new("tooLarge", "the message text is too long"))?;
         Ok(text.to_owned())
     }
 }
@@ -344,25 +344,29 @@ impl DraftPart {
                 self.fields.add(raw("Content-ID"), &id.into())
             }
             "language" => {
-                let tags = value.as_array().ok_or("it is a list")?.iter();
+                let tags = value.as_array().ok_or("the value must be an array")?.iter();
                 let tags: Option<Vec<_>> =
                     tags.map(|tag| tag.as_str().filter(|tag| is_token(tag))).collect();
-                let tags = format!(" {}", tags.ok_or("it is no language")?.join(", "));
+                let tags =
+                    format!(" {}", tags.ok_or("the value is not a valid language tag")?.join(", "));
                 self.fields.add(raw("Content-Language"), &tags.into())
             }
             "location" => {
                 let uri = value
                     .as_str()
                     .filter(|uri| header_writer::is_bracket_safe(uri))
-                    .ok_or("it is no URI")?;
+                    .ok_or("the value is not a valid URI")?;
                 self.fields.add(raw("Content-Location"), &format!(" {uri}").into())
             }
             _ => {
-                let header_property = HeaderProperty::parse(property).ok_or("it cannot be set")?;
+                let header_property =
+                    HeaderProperty::parse(property).ok_or("the property cannot be set")?;
                 match header_property.field.to_ascii_lowercase().as_str() {
-                    "content-type" | "content-transfer-encoding" => Err("the server writes it"),
+                    "content-type" | "content-transfer-encoding" => {
+                        Err("the header field is set by the server")
+                    }
                     "content-disposition" if self.disposition.is_some() => {
-                        Err("the field is given twice")
+                        Err("the header field is specified twice")
                     }
                     _ => self.fields.add(header_property, value),
                 }

@@ -112,7 +112,7 @@ impl EmailGetOptions {
         let mut unknown =
             unknown.chain(body_properties.iter().filter(|name| !is_body_property(name)));
         if let Some(other) = unknown.find(|name| HeaderProperty::parse(name).is_none()) {
-            return Err(MethodError::invalid_arguments(format!("there is no property {other}")));
+            return Err(MethodError::invalid_arguments(format!("unknown property {other}")));
         }
         for list in [properties, body_properties] {
             list.sort();
@@ -175,7 +175,8 @@ impl Default for ResponseBudget {
 impl ResponseBudget {
     pub(crate) fn consume(&self, bytes: usize) -> Result<(), MethodError> {
         self.0.set(self.0.get().and_then(|left| left.checked_sub(bytes)));
-        let error = || MethodError::new("requestTooLarge", "the answer is too large: ask for less");
+        let error =
+            || MethodError::new("requestTooLarge", "the response is too large: request less data");
         self.0.get().map(drop).ok_or_else(error)
     }
 }

@@ -59,7 +59,7 @@ pub(crate) async fn handle_remote_image(
     };
     // All failures return the same response, so that the proxy cannot be used to probe addresses.
     let Some((kind, bytes)) = fetching.await else {
-        return problem_response(StatusCode::NOT_FOUND, "the picture is not available");
+        return problem_response(StatusCode::NOT_FOUND, "the image is not available");
     };
     let headers = [
         (header::CONTENT_TYPE, kind),

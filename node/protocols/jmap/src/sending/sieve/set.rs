@@ -23,11 +23,12 @@ async fn read_valid_script(call: &MethodCall, blob: &str) -> Result<String, SetE
     if bytes.len() > MAX_SCRIPT_SIZE {
         return Err(SetError::new(
             "tooLarge",
-            format!("a script has at most {MAX_SCRIPT_SIZE} bytes"),
+            format!("the script exceeds the limit of {MAX_SCRIPT_SIZE} bytes"),
         ));
     }
     let invalid = |reason: String| SetError::new("invalidSieve", reason);
-    let text = String::from_utf8(bytes.to_vec()).map_err(|_| invalid("it is not UTF-8".into()))?;
+    let text = String::from_utf8(bytes.to_vec())
+        .map_err(|_| invalid("the script is not valid UTF-8".into()))?;
     SieveScript::compile(&text).map_err(invalid)?;
     match policy_violation(&call.context.directory, call.viewer.id(), &text) {
         Some(reason) => Err(invalid(reason)),
@@ -129,7 +130,10 @@ async fn save_script(
     let before = id.map(|id| all.iter().find(|one| one.id == id).ok_or_else(SetError::not_found));
     let before = before.transpose()?;
     if before.is_none() && all.len() >= MAX_SCRIPTS {
-        return Err(SetError::new("overQuota", format!("there are {MAX_SCRIPTS} scripts already")));
+        return Err(SetError::new(
+            "overQuota",
+            format!("the limit of {MAX_SCRIPTS} scripts has been reached"),
+        ));
     }
     let id = format!("r{:032x}", call.context.env.random.u128());
     let mut new = before.cloned().unwrap_or(ScriptDocument { script: StoredScript::default(), id });
@@ -142,7 +146,7 @@ async fn save_script(
         "" if before.is_none() => new.script.name = format!("Script {}", &new.id[1..9]),
         "" => {}
         name if StoredScript::is_valid_name(name) => name.clone_into(&mut new.script.name),
-        _ => return Err(SetError::invalid_property("name", "a script cannot have this name")),
+        _ => return Err(SetError::invalid_property("name", "invalid script name")),
     }
     if let Some(other) =
         all.iter().find(|one| one.script.name == new.script.name && one.id != new.id)
@@ -150,7 +154,9 @@ async fn save_script(
         return Err(SetError::new("alreadyExists", "").with("existingId", json!(other.id)));
     }
     match string_property(&given, "blobId")? {
-        "" if before.is_none() => return Err(SetError::invalid_property("blobId", "is missing")),
+        "" if before.is_none() => {
+            return Err(SetError::invalid_property("blobId", "the property is required"));
+        }
         "" => {}
         blob => new.script.text = read_valid_script(call, blob).await?,
     }
@@ -159,7 +165,7 @@ async fn save_script(
     change_directory(call, Change::All(changes.chain([new.put(&call.viewer)]).collect())).await?;
     if new.script.text.to_ascii_lowercase().contains("redirect") {
         let address = call.viewer.client;
-        tracing::info!(target: "security", account = ?owner.0, %address, "a new mail rule passes mail on");
+        tracing::info!(target: "security", account = ?owner.0, %address, "new mail rule forwards mail");
     }
     Ok(new.record())
 }
@@ -167,7 +173,9 @@ async fn save_script(
 async fn destroy(call: &MethodCall, id: &str) -> Result<(), SetError> {
     let all = load_scripts(&call.context, &call.viewer);
     match all.iter().find(|one| one.id == id).ok_or_else(SetError::not_found)? {
-        one if one.script.active => Err(SetError::new("sieveIsActive", "this script is in use")),
+        one if one.script.active => {
+            Err(SetError::new("sieveIsActive", "the active script cannot be deleted"))
+        }
         one => change_directory(call, one.script.remove(call.viewer.id().0)).await,
     }
 }

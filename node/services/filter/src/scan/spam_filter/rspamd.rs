@@ -41,12 +41,12 @@ pub(super) async fn query(
         head += &format!("Rcpt: {}\r\n", strip_control(recipient));
     }
     let response = exchange(stream, &(head + "\r\n"), request.message).await?;
-    let (first, json) = response.split_once("\r\n\r\n").ok_or("its answer is not complete")?;
+    let (first, json) = response.split_once("\r\n\r\n").ok_or("incomplete response")?;
     if first.split(' ').nth(1) != Some("200") {
         return Err(first.lines().next().unwrap_or_default().to_owned());
     }
-    let RspamdResponse { score, required_score, symbols } = serde_json::from_str(json)
-        .map_err(|error| format!("its answer cannot be read: {error}"))?;
+    let RspamdResponse { score, required_score, symbols } =
+        serde_json::from_str(json).map_err(|error| format!("malformed response: {error}"))?;
     let rules = symbols.into_iter().map(|(name, symbol)| (name, symbol.score));
     Ok(ExternalScore::scaled(score, required_score, rules.collect()))
 }

@@ -10,7 +10,7 @@ pub(super) async fn query(
     let head = format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}\r\n\r\n", request.message.len());
     let response = exchange(stream, &head, request.message).await?;
     parse_spamd_response(&response)
-        .ok_or_else(|| response.lines().next().unwrap_or("it says nothing").to_owned())
+        .ok_or_else(|| response.lines().next().unwrap_or("empty response").to_owned())
 }
 
 /// Parses `Spam: True ; 7.5 / 5.0`, and the rule names that follow the blank line.

@@ -97,7 +97,7 @@ impl AttachmentPolicy {
                 (Some((Decision::Reject, _)), _) => (FilterAction::Reject, 0),
             };
             if action == FilterAction::Accept {
-                let text = format!("It has the attachment {name:?} ({}).", kind.as_str());
+                let text = format!("The message has the attachment {name:?} ({}).", kind.as_str());
                 files.reasons.push(RuleHit::custom(
                     format!("attachment-{}", kind.as_str()),
                     points,
@@ -207,7 +207,7 @@ fn outbound_result(
             reasons.push(RuleHit::custom(
                 "attachment",
                 0,
-                format!("It has the attachment {name:?}."),
+                format!("The message has the attachment {name:?}."),
             ));
         }
         None => {}
@@ -215,13 +215,13 @@ fn outbound_result(
     match scanned {
         ScanResult::Infected(name) => {
             let user = user.map(|user| &user.name);
-            tracing::warn!(target: "security", ?user, from = %client, virus = name, "a computer of yours sends a virus: look at it");
+            tracing::warn!(target: "security", ?user, from = %client, virus = name, "virus in a message from an internal client; check that computer");
             refused = Some(DecidedBy::Virus(name));
         }
         ScanResult::Deferred(_) => scanner_unavailable = true,
-        ScanResult::Skipped(_) => reasons.push(not_scanned("No virus scanner has answered.")),
+        ScanResult::Skipped(_) => reasons.push(not_scanned("No virus scanner responded.")),
         ScanResult::Unchecked(_) => {
-            reasons.push(not_scanned("The virus scanner could not look into all of it."));
+            reasons.push(not_scanned("The virus scanner could not scan the whole message."));
         }
         ScanResult::Clean => {}
     }

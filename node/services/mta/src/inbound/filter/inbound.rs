@@ -104,7 +104,7 @@ impl InboundCheck {
         match scanned {
             ScanResult::Infected(name) => opinions.virus = Some(name),
             ScanResult::Skipped(_) => {
-                opinions.reasons.push(not_scanned("No virus scanner has answered."))
+                opinions.reasons.push(not_scanned("No virus scanner responded."))
             }
             ScanResult::Unchecked(reason) => {
                 opinions.attachment = opinions.attachment.max(Some((FilterAction::Junk, reason)))
@@ -152,7 +152,10 @@ impl InboundCheck {
                 && own.action > FilterAction::Accept
             {
                 let _ = write!(fields, "{}: {}\r\n", auth_results::JUNK_IN_FIELD, id.0);
-                let text = format!("In {name} it goes into Junk. {}", own.decided_by.explanation());
+                let text = format!(
+                    "In the domain {name}, the message goes to the Junk folder. {}",
+                    own.decided_by.explanation()
+                );
                 verdict.reasons.push(RuleHit::custom(format!("junk-in-{name}"), 0, text));
             }
         }
@@ -221,11 +224,14 @@ impl InboundCheck {
         let address = self.external_filter.as_ref()?;
         match scan::external_score(address, request, Instant::now() + SCAN_TIMEOUT).await {
             Ok(rated) => {
-                let text = format!("Your filter says so: {}.", rated.rules.join(", "));
+                let text = format!(
+                    "The external spam filter matched these rules: {}.",
+                    rated.rules.join(", ")
+                );
                 Some(RuleHit::custom("your-filter", rated.points, text))
             }
             Err(error) => {
-                tracing::warn!(target: "warning", filter = %address, error, "a filter does not rate mail");
+                tracing::warn!(target: "warning", filter = %address, error, "the external spam filter returned no score");
                 None
             }
         }

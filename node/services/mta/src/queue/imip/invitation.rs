@@ -55,8 +55,8 @@ impl ItipContent {
         let found = match posthouse_mime::calendar_part(message) {
             Some(text) => Invitation::parse(&Header::parse(message), text),
             None if may_have_winmail(message) && is_winmail_meeting(message) => {
-                Err("The meeting is inside winmail.dat, which only Outlook reads: \
-                     its sender has to turn Rich Text off."
+                Err("The meeting request is inside winmail.dat, which only Outlook can read. The \
+                     sender must turn off Rich Text format."
                     .to_owned())
             }
             None => return Self::Absent,
@@ -75,7 +75,7 @@ impl Invitation {
             let one = parse_addresses(&first(name)?, 1).into_iter().next()?;
             Some(format!("{}@{}", one.mailbox?, one.host?).to_lowercase())
         };
-        let address = named("From").ok_or("The message is from nobody.")?;
+        let address = named("From").ok_or("The message has no From address.")?;
         let host = address.rsplit_once('@').map_or("", |(_, host)| host);
         let authenticated_domain = first(AUTHENTICATED_DOMAIN_FIELD)
             .map(|domain| domain.trim().trim_matches('"').to_lowercase());

@@ -24,8 +24,8 @@ use crate::queue::{
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 
-const TENTATIVE_NOTE: &str = "The time is held until those who look after it have decided.";
-const NOT_ALLOWED_NOTE: &str = "Only some people may book it, and the organiser is none of them.";
+const TENTATIVE_NOTE: &str = "The booking is tentative until a manager of the room approves it.";
+const NOT_ALLOWED_NOTE: &str = "Booking is restricted, and the organiser does not have permission.";
 
 /// The result of a room's processing of a message.
 pub(crate) enum BookingResult {
@@ -40,7 +40,7 @@ impl BookingResult {
     }
 
     fn for_managers(reason: impl std::fmt::Display) -> Self {
-        Self::ForManagers(format!("to those who look after the room. {reason}"))
+        Self::ForManagers(format!("to the managers of the room. {reason}"))
     }
 }
 
@@ -124,7 +124,7 @@ impl ItipProcessor {
         if !is_request {
             return Ok(BookingStep::Store(
                 self.build_update(merged)?,
-                BookingResult::handled("Its calendar has it."),
+                BookingResult::handled("The room's calendar was updated."),
             ));
         }
         let parsed = ParsedBooking {
@@ -154,8 +154,9 @@ impl ItipProcessor {
             now: self.now,
             previous_stamp,
         };
-        let respond =
-            |answer| apply_response(incoming, open, owner, answer).ok_or("There is no such date.");
+        let respond = |answer| {
+            apply_response(incoming, open, owner, answer).ok_or("The occurrence does not exist.")
+        };
         // Conflicts are checked for the meeting as it would be stored on acceptance. It is marked
         // as busy even if the request claims that the time is free.
         let requested = booking::mark_busy(&respond(ParticipationStatus::Accepted)?);
@@ -174,10 +175,12 @@ impl ItipProcessor {
         let mail =
             self.build_replies(&scheduled.map_err(|error| error.to_string())?.messages, request.id);
         let result = match answer {
-            ParticipationStatus::Accepted => BookingResult::handled("It accepts."),
+            ParticipationStatus::Accepted => {
+                BookingResult::handled("The room accepted the booking.")
+            }
             ParticipationStatus::Tentative => BookingResult::for_managers(TENTATIVE_NOTE),
             ParticipationStatus::Declined => {
-                BookingResult::handled(&format!("It declines. {reason}"))
+                BookingResult::handled(&format!("The room declined the booking. {reason}"))
             }
         };
         let stamp = itip::next_stamp(Some(open), owner);
@@ -270,7 +273,9 @@ impl QueueContext {
         invitation: &Arc<Invitation>,
     ) -> BookingResult {
         if self.stores.level() < Request::OBJECTS_LEVEL || !invitation.is_internal {
-            return BookingResult::for_managers("It does not answer this by itself.");
+            return BookingResult::for_managers(
+                "The room does not respond to this message automatically.",
+            );
         }
         let id = derive_id(&format!("{} {} {} room", store.0, entry.id.0, room.0)).0;
         let request = BookingRequest { room, invitation: invitation.clone(), existing: None, id };
@@ -331,7 +336,8 @@ impl QueueContext {
                 UpdateResult::Rejected(reason) => return Ok(BookingResult::for_managers(reason)),
             }
         }
-        Err("others book the same room all the time".to_owned())
+        Err("the booking repeatedly conflicted with other changes to the room's calendar"
+            .to_owned())
     }
 
     /// Queues the replies in the store of the incoming message, which deduplicates them.
@@ -345,7 +351,7 @@ impl QueueContext {
             let request = Request::DeliverOnce { delivery, envelope, local, relay, message };
             match self.stores.request_in(store, request).await {
                 Ok(Response::Accepted { .. }) => {}
-                Ok(other) => return Err(format!("the answer is not sent: {other:?}")),
+                Ok(other) => return Err(format!("cannot send the booking response: {other:?}")),
                 Err(error) => return Err(error.to_string()),
             }
         }

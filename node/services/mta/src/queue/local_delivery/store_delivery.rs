@@ -154,13 +154,13 @@ impl StoreDelivery<'_> {
                     refusal @ (Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. }),
                 )) => self.exclude(mailbox, store_unavailable(refusal.to_string())),
                 Ok(other) => {
-                    tracing::error!(target: "error", ?other, "the store refused a message");
-                    return Err(deferred("4.3.0", "the store refused the message"));
+                    tracing::error!(target: "error", ?other, "the store rejected a message");
+                    return Err(deferred("4.3.0", "the store rejected the message"));
                 }
                 Err(error) => return Err(store_error_outcome(&error)),
             }
         }
-        Err(deferred("4.3.0", "the mailbox cannot be made"))
+        Err(deferred("4.3.0", "cannot create the mailbox"))
     }
 
     fn request(&self) -> Request {
