@@ -115,3 +115,45 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Manual(folder) => manual::manual(&folder),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn former_command_names_are_hidden_aliases() {
+        let root = Arguments::command();
+        for (former, current) in [
+            ("keeping", "retention"),
+            ("kept give", "retained-mailbox transfer"),
+            ("kept revive", "retained-mailbox restore"),
+            ("kept erase", "retained-mailbox delete"),
+            ("bin trail", "recoverable-items audit"),
+            ("bin erase", "recoverable-items purge"),
+            ("deputy", "delegate"),
+            ("pickup ask", "etrn poll"),
+            ("time", "schedule"),
+            ("backup bring", "backup restore-items"),
+            ("backup rehearse", "backup test-restore"),
+            ("backup now", "backup run"),
+            ("migration rehearse", "migration dry-run"),
+            ("migration people", "migration users"),
+            ("migration switch", "migration cutover"),
+            ("migration drop", "migration delete"),
+            ("archive lift", "archive release-hold"),
+            ("directory look", "directory discover"),
+            ("certificate authority", "certificate ca"),
+            ("auth certificate authorities", "auth certificate cas"),
+            ("rules away", "rules out-of-office"),
+        ] {
+            let mut command = &root;
+            for (alias, name) in former.split(' ').zip(current.split(' ')) {
+                command = command.find_subcommand(alias).unwrap();
+                assert_eq!(command.get_name(), name);
+                assert_eq!(command.get_visible_aliases().count(), 0, "{name}");
+            }
+        }
+    }
+}

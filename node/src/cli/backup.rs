@@ -23,9 +23,9 @@ A plan makes restore points by a timetable, and sends only what is new; `create`
 
 Examples:
   posthouse backup plan add nightly --to smb://backup@nas.example.com/backups/mail
-  posthouse backup now
-  posthouse backup rehearse
-  posthouse backup bring anna --folder Projects
+  posthouse backup run
+  posthouse backup test-restore
+  posthouse backup restore-items anna --folder Projects
   posthouse backup restore --from smb://backup@nas.example.com/backups/mail       on a new machine, before its first start
   posthouse backup create /mnt/backup/today.posthouse
   posthouse backup create /mnt/backup/today.posthouse --passphrase-file /root/backup.passphrase

@@ -103,6 +103,7 @@ pub enum ArchiveCommand {
         days: DateRange,
     },
     /// Lift a hold.
+    #[command(name = "release-hold", alias = "lift")]
     Lift {
         /// The id shown by `posthouse archive holds`.
         id: uuid::Uuid,

@@ -102,6 +102,7 @@ pub enum ClientCertificateCommand {
         id: String,
     },
     /// List the CAs that are trusted to issue client certificates for users.
+    #[command(name = "cas", alias = "authorities")]
     Authorities,
     /// Trust a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
     Trust {

@@ -37,6 +37,7 @@ pub enum BackupApiCommand {
     #[command(subcommand)]
     Plan(PlanCommand),
     /// Create a restore point now and wait for it to complete.
+    #[command(name = "run", alias = "now")]
     Now(PlanSelector),
     /// List the restore points of a plan. With --from, list those at a backup target, which needs
     /// no running node.
@@ -48,7 +49,7 @@ pub enum BackupApiCommand {
         place: RepositoryArguments,
     },
     /// Test that the newest restore point can be restored, by comparing item counts and hashes.
-    #[command(name = "rehearse")]
+    #[command(name = "test-restore", alias = "rehearse")]
     TestRestore(PlanSelector),
     #[command(flatten)]
     Parts(granular_restore::GranularRestoreCommand),

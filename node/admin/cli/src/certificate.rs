@@ -36,7 +36,8 @@ To have certificates ordered and renewed by themselves (ACME):
     /// Revert to certificates issued by the built-in CA.
     Reset,
     /// Print the certificate of the built-in CA, for clients to trust.
-    #[command(after_help = "Example:\n  posthouse certificate authority > posthouse-ca.pem")]
+    #[command(after_help = "Example:\n  posthouse certificate ca > posthouse-ca.pem")]
+    #[command(name = "ca", alias = "authority")]
     Authority,
 }
 

@@ -29,9 +29,11 @@ pub enum ApiCommand {
     User(users::UserCommand),
     /// Open, transfer or erase the retained mailboxes of removed users.
     #[command(subcommand)]
+    #[command(name = "retained-mailbox", alias = "kept")]
     Kept(retained_mailboxes::RetainedMailboxCommand),
     /// Manage retention: how long deleted items are recoverable, and when old mail is deleted.
     #[command(subcommand)]
+    #[command(name = "retention", alias = "keeping")]
     Keeping(retention::RetentionCommand),
     /// Export a mailbox or a domain as mbox or Maildir, with .ics and .vcf files.
     #[command(subcommand)]
@@ -53,13 +55,14 @@ pub enum ApiCommand {
     Calendar(calendars::CalendarCommand),
     /// List and recover the deleted items of a mailbox, and see who deleted them.
     #[command(subcommand)]
+    #[command(name = "recoverable-items", alias = "bin")]
     Bin(recoverable_items::RecoverableItemsCommand),
     /// Share mail folders, calendars and address books with other users.
     #[command(subcommand)]
     Folder(sharing::FolderCommand),
     /// Manage delegates of users and members of shared mailboxes.
     #[command(subcommand)]
-    #[command(name = "deputy")]
+    #[command(name = "delegate", alias = "deputy")]
     Delegate(sharing::DelegateCommand),
     /// Manage shared mailboxes, such as info@, whose members read and answer the mail.
     #[command(subcommand)]
@@ -110,12 +113,14 @@ pub enum ApiCommand {
     Migration(migration::MigrationCommand),
     /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
+    #[command(name = "etrn", alias = "pickup")]
     Pickup(etrn::EtrnCommand),
     /// Manage named network groups. Write @name wherever a network is expected.
     #[command(subcommand)]
     Network(networks_and_times::NamedListCommand),
     /// Manage named time ranges, which restrict tasks to certain hours.
     #[command(subcommand)]
+    #[command(name = "schedule", alias = "time")]
     Time(networks_and_times::NamedListCommand),
     /// Manage the relay host (smart host) for outbound mail.
     #[command(subcommand)]

@@ -42,6 +42,7 @@ Examples:
       --password-file /root/password --trust 5A:1B:…")]
     Join(JoinArguments),
     /// Probe a directory without signing in: domain controllers, clock and certificate.
+    #[command(name = "discover", alias = "look")]
     Look(DirectoryConnection),
     /// List the machine accounts of this cluster.
     List,

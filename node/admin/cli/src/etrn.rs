@@ -1,4 +1,4 @@
-//! `posthouse pickup`: polls other servers for queued mail with ETRN.
+//! `posthouse etrn`: polls other servers for queued mail with ETRN.
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
@@ -30,7 +30,7 @@ pub struct EtrnPollArguments {
     /// Polling interval in minutes.
     #[arg(long, default_value_t = EtrnServerInput::default_interval())]
     every: u32,
-    /// Poll only during this time range, named as in `posthouse time list`.
+    /// Poll only during this time range, named as in `posthouse schedule list`.
     #[arg(long, default_value = "")]
     during: String,
 }
@@ -41,10 +41,11 @@ pub enum EtrnCommand {
     List,
     /// Poll a server at regular intervals.
     #[command(
-        after_help = "Example:\n  posthouse pickup add mail.provider.example --user company --every 10 --during office"
+        after_help = "Example:\n  posthouse etrn add mail.provider.example --user company --every 10 --during office"
     )]
     Add(Box<EtrnPollArguments>),
     /// Poll a server now and show the SMTP transcript.
+    #[command(name = "poll", alias = "ask")]
     Ask {
         /// Host name or id of the server. Can be omitted if there is only one.
         server: Option<String>,
@@ -106,7 +107,7 @@ async fn find(session: &CliSession, wanted: Option<&str>) -> Result<EtrnServerVi
     }
     match (found.pop(), found.len()) {
         (Some(etrn), 0) => Ok(etrn),
-        (None, _) => bail!("there is no such server: see posthouse pickup list"),
-        _ => bail!("there are several: give the id that posthouse pickup list shows"),
+        (None, _) => bail!("there is no such server: see posthouse etrn list"),
+        _ => bail!("there are several: give the id that posthouse etrn list shows"),
     }
 }

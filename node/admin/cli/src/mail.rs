@@ -77,6 +77,7 @@ pub enum RulesCommand {
         file: PathBuf,
     },
     /// Enable or disable the out-of-office reply. The rules are not changed.
+    #[command(name = "out-of-office", alias = "away")]
     Away {
         /// Login name or address.
         user: String,

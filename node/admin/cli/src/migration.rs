@@ -127,8 +127,10 @@ pub enum MigrationCommand {
     /// List the users found in a file source, and the local users that they map to.
     Found(MigrationSelector),
     /// Add users to a migration, or change their names and passwords on the source server.
+    #[command(name = "users", alias = "people")]
     People(AddUsersArguments),
     /// Remove users from a migration. Data that was already migrated remains.
+    #[command(name = "delete", alias = "drop")]
     Drop {
         /// Name of the migration.
         name: String,
@@ -140,7 +142,7 @@ pub enum MigrationCommand {
     Survey(UserSelection),
     /// Perform a dry run: like `survey`, but also report what would not be migrated and estimate
     /// the duration. Nothing is stored.
-    #[command(name = "rehearse")]
+    #[command(name = "dry-run", alias = "rehearse")]
     DryRun(UserSelection),
     /// Copy new items once.
     Run(UserSelection),
@@ -169,6 +171,7 @@ pub enum MigrationCommand {
     },
     /// Cut users over to this server. Their mail is delivered here from now on, and a final run
     /// copies the remaining items.
+    #[command(name = "cutover", alias = "switch")]
     Switch(CutoverArguments),
     /// Finish a migration. Its passwords are deleted, its reports are kept, and mail for all its
     /// users is delivered here.
@@ -320,7 +323,7 @@ async fn add(session: &CliSession, name: &str, sources: &MigrationSources) -> Re
     }
     let settings = MigrationSettings::new(name, origins);
     let plan = session.post("migrations", &MigrationInput { settings, passwords }).await?;
-    let text = format!("Next, say who moves: posthouse migration people {name} --domain DOMAIN");
+    let text = format!("Next, say who moves: posthouse migration users {name} --domain DOMAIN");
     session.print_success(&text, &plan)
 }
 

@@ -1,4 +1,4 @@
-//! `posthouse network` and `posthouse time`: named network groups and named time ranges.
+//! `posthouse network` and `posthouse schedule`: named network groups and named time ranges.
 
 use anyhow::Result;
 use clap::Subcommand;

@@ -1,4 +1,4 @@
-//! `posthouse bin`: the recoverable items and the audit log of a mailbox.
+//! `posthouse recoverable-items`: the recoverable items and the audit log of a mailbox.
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
@@ -64,7 +64,7 @@ pub struct ListFilter {
 pub struct ItemSelection {
     /// User name or address, or the id of a retained mailbox.
     user: String,
-    /// Item ids, as shown by `posthouse bin list`.
+    /// Item ids, as shown by `posthouse recoverable-items list`.
     #[arg(group = "chosen")]
     ids: Vec<String>,
     /// Select items deleted from this folder, calendar or address book, including its deleted
@@ -83,7 +83,7 @@ pub struct ItemSelection {
 #[derive(Debug, Subcommand)]
 pub enum RecoverableItemsCommand {
     /// List deleted items, newest first. The access is recorded in the audit log.
-    #[command(after_help = "Example:\n  posthouse bin list anna invoice --since 3d")]
+    #[command(after_help = "Example:\n  posthouse recoverable-items list anna invoice --since 3d")]
     List {
         #[command(flatten)]
         looking: ListFilter,
@@ -103,9 +103,9 @@ pub enum RecoverableItemsCommand {
     /// safe to repeat.
     #[command(after_help = "\
 Examples:
-  posthouse bin recover anna 12-345
-  posthouse bin recover anna --folder Projects
-  posthouse bin recover anna --since 2h --to Recovered")]
+  posthouse recoverable-items recover anna 12-345
+  posthouse recoverable-items recover anna --folder Projects
+  posthouse recoverable-items recover anna --since 2h --to Recovered")]
     Recover {
         #[command(flatten)]
         choice: ItemSelection,
@@ -114,7 +114,8 @@ Examples:
         to: Option<String>,
     },
     /// Permanently erase recoverable items. Backups and the archive are not affected.
-    #[command(after_help = "Example:\n  posthouse bin erase anna 12-345 --yes")]
+    #[command(after_help = "Example:\n  posthouse recoverable-items purge anna 12-345 --yes")]
+    #[command(name = "purge", alias = "erase")]
     Erase {
         #[command(flatten)]
         choice: ItemSelection,
@@ -124,7 +125,8 @@ Examples:
     },
     /// Show who moved or deleted messages in the last 30 days, and with which client. The access is
     /// recorded in the audit log.
-    #[command(after_help = "Example:\n  posthouse bin trail info \"order 4711\"")]
+    #[command(after_help = "Example:\n  posthouse recoverable-items audit info \"order 4711\"")]
+    #[command(name = "audit", alias = "trail")]
     Trail {
         #[command(flatten)]
         looking: ListFilter,
@@ -267,7 +269,8 @@ async fn run_in_batches(
 
 fn describe_recovery(outcome: &RecoveryResultView) -> String {
     let mut message = match outcome.items {
-        0 => "Nothing came back: see what the bin has with posthouse bin list.".to_owned(),
+        0 => "Nothing came back: see what the bin has with posthouse recoverable-items list."
+            .to_owned(),
         items => format!("{items} came back, into: {}.", outcome.folders.join(", ")),
     };
     if let left @ 1.. = outcome.in_the_way {

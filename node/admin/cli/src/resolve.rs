@@ -16,7 +16,7 @@ pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
         say!("{}: {}", step.address, step.found);
     }
     for removed in &resolution.removed_users {
-        say!("{}: {} (posthouse kept list)", removed.address, removed.why);
+        say!("{}: {} (posthouse retained-mailbox list)", removed.address, removed.why);
     }
     if resolution.targets.is_empty() {
         say!("Mail for {address} is refused.");

@@ -1,4 +1,4 @@
-//! `posthouse kept`: the retained mailboxes of removed users.
+//! `posthouse retained-mailbox`: the retained mailboxes of removed users.
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
@@ -56,7 +56,7 @@ pub enum RetainedMailboxCommand {
     /// Show the folders of a retained mailbox, the messages in a folder, or one message. The access
     /// is recorded in the audit log.
     #[command(
-        after_help = "Examples:\n  posthouse kept open anna\n  posthouse kept open anna INBOX --search invoice\n  posthouse kept open anna INBOX 17"
+        after_help = "Examples:\n  posthouse retained-mailbox open anna\n  posthouse retained-mailbox open anna INBOX --search invoice\n  posthouse retained-mailbox open anna INBOX 17"
     )]
     Open {
         /// The former user's name or address, or the mailbox id.
@@ -73,6 +73,7 @@ pub enum RetainedMailboxCommand {
         offset: usize,
     },
     /// Transfer a retained mailbox to a user, as a folder with subfolders.
+    #[command(name = "transfer", alias = "give")]
     Give {
         /// The former user's name or address, or the mailbox id.
         name: String,
@@ -80,6 +81,7 @@ pub enum RetainedMailboxCommand {
         user: String,
     },
     /// Recreate the user and reconnect the retained mailbox.
+    #[command(name = "restore", alias = "revive")]
     Revive {
         /// The former user's name or address, or the mailbox id.
         name: String,
@@ -93,6 +95,7 @@ pub enum RetainedMailboxCommand {
         password: PasswordSource,
     },
     /// Permanently erase a retained mailbox.
+    #[command(name = "delete", alias = "erase")]
     Erase {
         /// The former user's name or address, or the mailbox id.
         name: String,
@@ -111,9 +114,10 @@ async fn find(session: &CliSession, name: &str) -> Result<RetainedMailboxView> {
     });
     match (all.next(), all.next()) {
         (Some(only), None) => Ok(only),
-        (None, _) => bail!("no mailbox of {name} is kept: see posthouse kept list"),
+        (None, _) => bail!("no mailbox of {name} is kept: see posthouse retained-mailbox list"),
         _ => bail!(
-            "several mailboxes of {name} are kept: give the id, as posthouse kept list shows it"
+            "several mailboxes of {name} are kept: give the id, as posthouse retained-mailbox \
+             list shows it"
         ),
     }
 }
@@ -131,7 +135,9 @@ async fn open(
     };
     let found = folders.iter().find(|one| one.name == folder);
     let id = found
-        .with_context(|| format!("there is no folder {folder}: see posthouse kept open {name}"))?
+        .with_context(|| {
+            format!("there is no folder {folder}: see posthouse retained-mailbox open {name}")
+        })?
         .id;
     let Some(number) = number else {
         let page = session.get_as::<RetainedMessagePage>(&format!("{path}/{id}?{query}")).await?;
@@ -171,7 +177,8 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             let given = session.post_as::<MailboxTransferView>(&path, &target).await?;
             let (to, folder) = (sanitized(&given.name), sanitized(&given.folder));
             let done = format!(
-                "{to} gets it as the folder \"{folder}\". How far it is: posthouse kept list"
+                "{to} gets it as the folder \"{folder}\". How far it is: posthouse \
+                 retained-mailbox list"
             );
             session.print_success(&done, &given.json)
         }

@@ -1,4 +1,5 @@
-//! `posthouse keeping`: retention policies, which define how long deleted items are recoverable and
+//! `posthouse retention`: retention policies, which define how long deleted items are recoverable
+//! and
 //! when old mail is deleted.
 
 use std::collections::BTreeSet;
@@ -65,9 +66,11 @@ pub enum RetentionCommand {
     Show(RetentionScope),
     /// Change the retention policy. Each value is a number of days, `off`, or `inherit` to use the
     /// value of the enclosing scope.
-    #[command(after_help = "Examples:\n  posthouse keeping set --domain example.com --bin 60\n  \
-        posthouse keeping set --domain example.com --trash 30 --junk 14 --dry-run\n  \
-        posthouse keeping set --user anna --trash off --folder Lists/News=90")]
+    #[command(
+        after_help = "Examples:\n  posthouse retention set --domain example.com --bin 60\n  \
+        posthouse retention set --domain example.com --trash 30 --junk 14 --dry-run\n  \
+        posthouse retention set --user anna --trash off --folder Lists/News=90"
+    )]
     Set {
         #[command(flatten)]
         whose: RetentionScope,

@@ -1,4 +1,4 @@
-//! `posthouse folder`, `deputy`, `shared-mailbox` and `public-folder`: folder sharing, delegates,
+//! `posthouse folder`, `delegate`, `shared-mailbox` and `public-folder`: folder sharing, delegates,
 //! shared mailboxes and public folders.
 
 use anyhow::{Context, Result, bail};
@@ -128,7 +128,7 @@ pub enum DelegateCommand {
     /// Allow a user, or the members of a group, to send mail, invitations and replies on behalf of
     /// the mailbox.
     #[command(
-        after_help = "Examples:\n  posthouse deputy add anna ben\n  posthouse deputy add info reception"
+        after_help = "Examples:\n  posthouse delegate add anna ben\n  posthouse delegate add info reception"
     )]
     Add {
         /// The user or the shared mailbox.
@@ -149,7 +149,8 @@ pub enum DelegateCommand {
 pub enum SharedMailboxCommand {
     /// List shared mailboxes with their members.
     List(ListArguments),
-    /// Add a shared mailbox. Use `posthouse deputy` to change its members and `posthouse user` for
+    /// Add a shared mailbox. Use `posthouse delegate` to change its members and `posthouse user`
+    /// for
     /// all other changes.
     #[command(
         after_help = "Example:\n  posthouse shared-mailbox add info anna reception --display-name 'Example Ltd'"

@@ -55,7 +55,10 @@ fn describe_removal(
             format!("{name} is removed, and the mailbox with it ({mailbox}).")
         }
         _ if dry_run => {
-            format!("{name} is removed. The mailbox ({mailbox}) is kept: posthouse kept list")
+            format!(
+                "{name} is removed. The mailbox ({mailbox}) is kept: posthouse retained-mailbox \
+                 list"
+            )
         }
         _ => return format!("{name} was removed."),
     };

@@ -1,4 +1,5 @@
-//! `posthouse backup browse` and `posthouse backup bring`: restores parts of a restore point into
+//! `posthouse backup browse` and `posthouse backup restore-items`: restores parts of a restore
+//! point into
 //! the running cluster.
 
 use anyhow::{Context, Result, bail};
@@ -67,6 +68,7 @@ pub enum GranularRestoreCommand {
         from: RestorePointSelector,
     },
     /// Preview and restore a message, folder, mailbox or domain into the running cluster.
+    #[command(name = "restore-items", alias = "bring")]
     Bring(RestoreArguments),
     /// List, inspect, start or cancel restore jobs.
     #[command(subcommand)]
@@ -88,11 +90,11 @@ pub struct RestorePointSelector {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  posthouse backup bring anna --folder Projects                    into \"Restored <date>/Projects\"
-  posthouse backup bring anna --folder INBOX --item 4711 --way missing
-  posthouse backup bring anna --way replace --preview
-  posthouse backup bring bob@example.test --to anna                also when bob was removed
-  posthouse backup bring --domain example.test --way missing")]
+  posthouse backup restore-items anna --folder Projects                    into \"Restored <date>/Projects\"
+  posthouse backup restore-items anna --folder INBOX --item 4711 --way missing
+  posthouse backup restore-items anna --way replace --preview
+  posthouse backup restore-items bob@example.test --to anna                also when bob was removed
+  posthouse backup restore-items --domain example.test --way missing")]
 pub struct RestoreArguments {
     /// Address of the mailbox.
     #[arg(required_unless_present = "domain")]
@@ -152,7 +154,7 @@ impl<'a> RestorePoint<'a> {
             Some(id) => id,
             None => {
                 let newest = plans::list_points(session, plan).await?.first().map(|point| point.id);
-                newest.context("there is no restore point yet: `posthouse backup now` makes one")?
+                newest.context("there is no restore point yet: `posthouse backup run` makes one")?
             }
         };
         Ok(Self { session, plan, id })
