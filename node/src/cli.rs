@@ -21,10 +21,10 @@ use crate::{logging, run::RunArguments};
 #[command(after_help = "\
 Examples:
   posthouse run --data /var/lib/posthouse           start the node
-  posthouse setup --data /var/lib/posthouse         set it up in this terminal
+  posthouse setup --data /var/lib/posthouse         set up the node in this terminal
   posthouse user add anna --display-name 'Anna Berg'
-  posthouse resolve sales@example.test              where mail for an address goes, and why
-  posthouse auth explain anna                       why the last sign-ons of anna failed")]
+  posthouse resolve sales@example.test              show where mail for an address is delivered
+  posthouse auth explain anna                       show why anna's recent sign-ins failed")]
 pub(crate) struct Arguments {
     /// Data directory of the node.
     #[arg(long, global = true, env = "POSTHOUSE_DATA", default_value = "/var/lib/posthouse")]

@@ -30,7 +30,7 @@ fn main() -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("posthouse: the runtime cannot be started: {error}");
+            eprintln!("posthouse: cannot start the runtime: {error}");
             return ExitCode::FAILURE;
         }
     };

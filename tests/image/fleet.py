@@ -113,17 +113,17 @@ def survivor(image, work):
         try:
             joined(first, second)
             retried(lambda: send(25, "first", address(1)), 60)
-            wait_for_status(second, r"\n1 +1 +\d +1, 2 \[no vote\] \(3 wanted\)")
+            wait_for_status(second, r"\n1 +1 +\d +1, 2 \[learner\] \(target: 3\)")
             first.cut()
             begin = time.monotonic()
-            wait_for_status(second, "NO MAJORITY ANSWERS")
+            wait_for_status(second, "NO QUORUM")
             for position, (answer, end) in enumerate((
                 ("n", "nothing was changed"),
-                ("y", "the cluster has recovered"),
+                ("y", "The remaining nodes have resumed service"),
             )):
                 second.choose("Recover from lost nodes")
                 second.answer("Numbers of the lost nodes", "1", 120)
-                second.answer(r"Go on\? \[y/N\]", answer, 300)
+                second.answer(r"Continue\? \[y/N\]", answer, 300)
                 second.expect(end, 300)
                 second.expect("Press Enter", 300)
                 second.screen(f"alone-{position}")
@@ -175,7 +175,7 @@ def join_by_hand(node, code):
     node.back()
 
 
-def wait_for_status(node, wanted=r"\n1 +1 +\d +1, 2, 3 \(3 wanted\)"):
+def wait_for_status(node, wanted=r"\n1 +1 +\d +1, 2, 3 \(target: 3\)"):
     """Until the console says so; without words for it: until the first store is whole on three nodes."""
     deadline = time.monotonic() + 300 * SLOW
     while time.monotonic() < deadline:

@@ -18,8 +18,8 @@ use crate::restore::{self, RestoreSummary};
 /// Backup commands.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
-A backup has all of the domain: users, settings and certificates, and the mail of all stores. It is encrypted with a passphrase.
-A plan makes restore points by a timetable, and sends only what is new; `create` writes everything into one file.
+A backup contains the whole cluster: users, settings, certificates and the mail of all stores. It is encrypted with a passphrase.
+A backup job (`plan`) creates incremental restore points on a schedule; `create` writes a full backup to one file.
 
 Examples:
   posthouse backup plan add nightly --to smb://backup@nas.example.com/backups/mail
@@ -43,7 +43,7 @@ pub(super) enum BackupCommand {
         file: Option<PathBuf>,
         #[command(flatten)]
         place: RepositoryArguments,
-        /// The restore point at the backup target. Defaults to the newest.
+        /// The restore point at the backup destination. Defaults to the newest.
         #[arg(long, requires = "from", conflicts_with = "file")]
         point: Option<u64>,
         /// Ports that the node will use; see `posthouse run --help`.
@@ -90,11 +90,11 @@ async fn restore<R: tokio::io::AsyncRead + Unpin + Send>(
         return Ok(());
     }
     let RestoreSummary { host, domain, at, contents, lost } = restored;
-    say!("This is {host} of {domain} now, as it was at {}.", format_utc(at.0));
-    say!("{} mailboxes with {} messages are back.", contents.mailboxes, contents.messages);
+    say!("This node was restored as {host} of {domain}, from the backup of {}.", format_utc(at.0));
+    say!("{} mailboxes with {} messages were restored.", contents.mailboxes, contents.messages);
     for what in lost {
         say!(
-            "Missing or damaged at the place: {}",
+            "Missing or damaged at the backup destination: {}",
             what.chars().map(sanitize_char).collect::<String>()
         );
     }

@@ -47,7 +47,7 @@ pub(super) fn manual(arguments: &ManualArguments) -> Result<()> {
         std::fs::create_dir_all(folder)?;
         clap_mangen::generate_to(Arguments::command(), folder)
     };
-    write().with_context(|| format!("{} cannot be written", folder.display()))
+    write().with_context(|| format!("cannot write {}", folder.display()))
 }
 
 #[cfg(test)]

@@ -14,8 +14,8 @@ use posthouse_datadir::{
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
-  posthouse ports                       what this node listens on
-  posthouse ports pop3=off imap=off     only with TLS from the start
+  posthouse ports                       show the ports of this node
+  posthouse ports pop3=off imap=off     allow POP3 and IMAP only with implicit TLS
   posthouse ports smtp=2525
   posthouse ports smtp=usual")]
 pub(crate) struct PortsArguments {
@@ -37,7 +37,7 @@ pub(crate) fn command(data: &Path, arguments: &PortsArguments) -> Result<()> {
         say!("{line}");
     }
     if !arguments.changes.is_empty() {
-        say!("\nThis holds when the node has started again.");
+        say!("\nRestart the node to apply the change.");
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ use crate::{
 Examples:
   posthouse setup --data /var/lib/posthouse
   posthouse setup --data /var/lib/posthouse --answers answers.toml
-  posthouse setup --example                  print an answers file to start from")]
+  posthouse setup --example                  print an example answers file")]
 pub(crate) struct SetupArguments {
     /// Read the answers from this file (TOML) instead of prompting for them.
     #[arg(long)]
@@ -46,7 +46,7 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
     }
     let mut config = NodeConfig::load(data)?;
     if !config.host.is_empty() {
-        bail!("{} belongs to a node that is set up already; nothing was changed", data.display());
+        bail!("{} belongs to a node that is already set up; nothing was changed", data.display());
     }
     config.profile = arguments.listen;
     let mut checker = checker(data, &config);
@@ -67,7 +67,7 @@ pub(super) async fn setup(data: &Path, arguments: SetupArguments) -> Result<()> 
         terminal::show_checks(&mut terminal::Terminal, &checks)?
     };
     if !ok {
-        bail!("set-up cannot go on before the checks marked FAIL are mended; nothing was changed");
+        bail!("setup cannot continue until the checks marked FAIL pass; nothing was changed");
     }
     if answers.join.is_some() {
         let joiner = DataDirJoiner { layout: layout.clone(), config };

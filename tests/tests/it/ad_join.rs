@@ -337,7 +337,7 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
             (
                 args(domain, "Administrator", &good, &other_ca),
                 &["--trust", "00:11"],
-                &["another certificate than the one to trust"],
+                &["certificate does not match --trust"],
             ),
             (
                 args(domain, "alice", &alice, &ca),

@@ -129,7 +129,10 @@ fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     let path = |name: &str| folder.path().join(name).display().to_string();
     run_ok(one, &["archive", "export", &path("all.zip"), "--by", "chen"]);
     let text = run_ok(one, &["archive", "verify", &path("all.zip")]);
-    assert!(text.contains("3 messages fit") && text.contains("log has this fingerprint"), "{text}");
+    assert!(
+        text.contains("3 messages match") && text.contains("log contains this fingerprint"),
+        "{text}"
+    );
     let others = "python3 -m zipfile -e all.zip out && cd out && sha256sum --strict -c SHA256SUMS";
     let output =
         Command::new("sh").args(["-c", others]).current_dir(folder.path()).output().unwrap();

@@ -52,7 +52,7 @@ fn lost_cluster_is_restored_on_one_node_and_accepts_new_nodes() {
     assert!(!restored && text.contains("already set up; nothing was changed"), "{text}");
     cluster.node(1).wipe_data().unwrap();
     let text = run_ok(cluster.node(1), &["backup", "restore"], &file);
-    assert!(text.contains("This is") && text.contains("2 messages are back"), "{text}");
+    assert!(text.contains("restored as") && text.contains("2 messages were restored"), "{text}");
     cluster.restart(1).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     cluster.wait_for_inbox(1, "anna", &["one"]).unwrap();
     cluster.wait_for_inbox(1, "bob", &["two"]).unwrap();

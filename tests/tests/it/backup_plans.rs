@@ -42,7 +42,7 @@ fn failed_backup_is_reported_and_blank_node_restores_older_point() {
     let inbox = NodeEndpoint::for_node(&cluster, 1).unwrap().imap("admin", TIMEOUT);
     let before = inbox.unwrap().message_ids("INBOX").unwrap().len();
     fs::rename(target, moved_target).unwrap();
-    assert!(run_failing(node, &["backup", "now"]).contains("no restore point was made"));
+    assert!(run_failing(node, &["backup", "now"]).contains("no restore point was created"));
     let problems = node.json(["status"]).unwrap()["problems"].to_string();
     assert!(problems.contains("has failed, and the last good one is of"), "{problems}");
     wait(TIMEOUT, || {

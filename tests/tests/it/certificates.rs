@@ -85,7 +85,7 @@ fn all_nodes_verify_against_one_trust_anchor() -> Result<()> {
     let wrong = cluster.node(1).command(["certificate", "set", certificate, certificate])?;
     ensure!(!wrong.status.success(), "a key that is none was taken");
     let output_text = run_ok(&cluster, 1, &["certificate", "set", certificate, key])?;
-    ensure!(output_text.contains("are warned"), "it names no node: {output_text}");
+    ensure!(output_text.contains("show a warning"), "it names no node: {output_text}");
     wait(TIMEOUT, || verify_all_nodes(&cluster, &custom, "mail.example.test"))?;
     run_ok(&cluster, 1, &["certificate", "show"])?;
 

@@ -189,7 +189,9 @@ fn join_waits_for_approval_when_confirm_joins_is_set() {
         !second.status.success() && output_text.contains("b.example.test at 127.0.0.1"),
         "{output_text}"
     );
-    assert!(run_failing(&node, &["cluster", "admit", "c.example.test", "--yes"]).contains("waits"));
+    assert!(
+        run_failing(&node, &["cluster", "admit", "c.example.test", "--yes"]).contains("is waiting")
+    );
     let nodes = |node: &TestNode| {
         node.json(["cluster", "status"]).unwrap()["nodes"].as_array().unwrap().clone()
     };
@@ -637,7 +639,10 @@ fn tracking_logs_and_rate_limits_are_shared_across_nodes() {
     };
     assert_eq!(events("accepted")["node"], TestCluster::host(2));
     expect_inbox(&cluster, 1, "bob", &["missed"]);
-    assert_eq!(run_ok(1, &["message", id, "--is", "spam"]).trim(), "Its words are learnt.");
+    assert_eq!(
+        run_ok(1, &["message", id, "--is", "spam"]).trim(),
+        "The spam filter was trained with the message."
+    );
     assert_eq!(events("corrected")["node"], TestCluster::host(2));
     assert!(
         run_failing(cluster.node(1), &["message", "0123", "--is", "wanted"]).contains("message")

@@ -239,10 +239,13 @@ fn bulk_user_edit_reports_failed_users() -> Result<()> {
     let (output_text, errors) =
         (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
     ensure!(
-        output_text.contains("bob was changed") && output_text.contains("nobody: NOT DONE"),
+        output_text.contains("bob was changed") && output_text.contains("nobody: FAILED"),
         "{output_text}"
     );
-    ensure!(errors.contains("not done for 1 of 3: nobody") && !output.status.success(), "{errors}");
+    ensure!(
+        errors.contains("failed for 1 of 3 names: nobody") && !output.status.success(),
+        "{errors}"
+    );
     let output = node.command(["user", "disable", "anna", "bob"])?;
     ensure!(output.status.success(), "{output:?}");
     assert_eq!(node.json(["user", "show", "bob"])?["enabled"], false);

@@ -94,7 +94,7 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
     let backup_args = format!("{} --passphrase-file {}", file.display(), passphrase.display());
     assert_output(one, &format!("backup create {backup_args}"), true, "");
     assert_output(one, "kept erase chen", false, "add --yes");
-    assert_output(one, "kept erase chen --yes", true, "is erased");
+    assert_output(one, "kept erase chen --yes", true, "was deleted");
     wait_for_retained(two, &[]);
 
     assert_output(&blank, &format!("backup restore {backup_args}"), true, "");
@@ -149,7 +149,7 @@ fn mailbox_left_by_older_release_is_found_and_retention_runs() {
     assert_eq!(json(&node, "keeping run")["folders"], 0);
     json(&node, "keeping set --domain example.test --trash 30 --folder Lists=90");
     json(&node, "keeping set --user bob --trash off");
-    assert_output(&node, "keeping show --user bob", true, "Lists is cleaned out after 90 days");
+    assert_output(&node, "keeping show --user bob", true, "Lists are deleted after 90 days");
     json(&node, "keeping set --user bob --trash inherit");
     assert_eq!(json(&node, "keeping run")["folders"], 1);
     assert!(bob.ok("EXAMINE Trash/empty").is_err());

@@ -13,8 +13,8 @@ use super::{CliSession, lookup::to_writable};
 pub struct SetArguments {
     /// Name or address.
     name: String,
-    /// Further names to change in the same way, followed by fields as `name=value`. Field names are
-    /// those of `show --json`. A value that is valid JSON is parsed as JSON.
+    /// Additional names to change in the same way, followed by fields as `name=value`. Field names
+    /// are those of `show --json`. A value that is valid JSON is parsed as JSON.
     #[arg(required = true, value_name = "FIELD=VALUE")]
     fields: Vec<String>,
 }
@@ -44,7 +44,7 @@ pub(super) fn set_fields(object: &mut Value, fields: &[String]) -> Result<()> {
     for field in fields {
         let (key, value) = parse_field(field)?;
         if object.pointer(&format!("/{}", key.replace('.', "/"))).is_none() {
-            bail!("there is no field {key:?}; `show --json` has them all");
+            bail!("unknown field {key:?}; `show --json` lists all fields");
         }
         set(object, &key, value)?;
     }
@@ -68,7 +68,7 @@ fn set(object: &mut Value, path: &str, value: Value) -> Result<()> {
     let fields = object
         .pointer_mut(&pointer)
         .and_then(Value::as_object_mut)
-        .with_context(|| format!("there is no field {parent:?}"))?;
+        .with_context(|| format!("unknown field {parent:?}"))?;
     fields.insert(name.to_owned(), value);
     Ok(())
 }
@@ -98,7 +98,7 @@ impl CliSession {
             match &outcome {
                 _ if self.json => {}
                 Ok(text) => say!("{text}"),
-                Err(error) => say!("{name}: NOT DONE: {error:#}"),
+                Err(error) => say!("{name}: FAILED: {error:#}"),
             }
             failed.extend(problem.is_some().then_some(name.as_str()));
             outcomes.push(json!({ "name": name, "done": problem.is_none(), "problem": problem }));
@@ -109,14 +109,19 @@ impl CliSession {
         if failed.is_empty() {
             return Ok(());
         }
-        bail!("not done for {} of {}: {}", failed.len(), names.len(), failed.join(", "))
+        bail!(
+            "the command failed for {} of {} names: {}",
+            failed.len(),
+            names.len(),
+            failed.join(", ")
+        )
     }
 
     /// Changes fields of the named objects.
     pub(super) async fn set(&self, kind: &str, change: &SetArguments) -> Result<()> {
         let (names, fields) = change.names_and_fields();
         if fields.is_empty() {
-            bail!("which fields? Give them as name=value");
+            bail!("no fields were given; specify them as name=value");
         }
         self.for_each_name(&names, async |name: &str| self.set_one(kind, name, fields).await).await
     }
@@ -207,10 +212,12 @@ fn read_only_field_hint(kind: &str, field: &str, name: &str) -> String {
         }
         ("groups", "member_count") => format!("Use `posthouse group members {name}`."),
         ("users", "login_names" | "principals" | "expires") | (_, "dn" | "mapped") => {
-            "The external directory says so: change it there.".to_owned()
+            "This field is synchronised from the external directory; change it there.".to_owned()
         }
-        (_, "mail") => "It follows from `name`; further addresses are in `addresses`.".to_owned(),
-        _ => "It follows from other things and cannot be set.".to_owned(),
+        (_, "mail") => {
+            "This field is derived from `name`; set additional addresses in `addresses`.".to_owned()
+        }
+        _ => "This field is read-only.".to_owned(),
     }
 }
 

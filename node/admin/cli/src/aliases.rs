@@ -15,7 +15,7 @@ const ALIASES: &[TableColumn<AliasView>] = &[
     ("ALIAS", |alias| json!(alias.account.name)),
     ("DOMAIN", |alias| json!(alias.account.domain_name)),
     ("TARGETS", |alias| json!(alias.targets)),
-    ("NOBODY HAS", |alias| alias.dead_targets.iter().map(format_dead_target).collect()),
+    ("UNKNOWN TARGETS", |alias| alias.dead_targets.iter().map(format_dead_target).collect()),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -52,7 +52,7 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
             let input = AliasInput { account: AccountInput::named(&name), targets };
             let created = session.post("aliases", &input).await?;
             session.print_success(
-                &format!("Mail for {name} goes to {}.", input.targets.join(", ")),
+                &format!("Mail for {name} is delivered to {}.", input.targets.join(", ")),
                 &created,
             )
         }

@@ -53,7 +53,7 @@ pub struct AppearanceFields {
     /// Allow browsers to store mail for offline use.
     #[arg(long)]
     offline: Option<bool>,
-    /// Maximum size of an attachment in the webmail.
+    /// Maximum size of an attachment in webmail.
     #[arg(long)]
     max_attachment_mb: Option<u32>,
     /// Default signature for users who have none.
@@ -74,14 +74,16 @@ impl AppearanceFields {
     /// Applies the given options to the `current` form and leaves its other fields unchanged.
     fn apply(self, mut current: Value) -> Result<AppearanceForm> {
         // `--unset` names fields as they appear in JSON.
-        let fields = current.as_object_mut().context("the node's answer is not understood")?;
+        let fields =
+            current.as_object_mut().context("the node's response has an unexpected format")?;
         for field in &self.unset {
-            fields.remove(field).with_context(|| format!("there is no field {field:?}"))?;
+            fields.remove(field).with_context(|| format!("unknown field {field:?}"))?;
         }
-        let form: AppearanceForm =
-            serde_json::from_value(current).context("the node's answer is not understood")?;
+        let form: AppearanceForm = serde_json::from_value(current)
+            .context("the node's response has an unexpected format")?;
         let link = |text: &String| {
-            let (label, url) = text.split_once('=').context("a link is written as LABEL=URL")?;
+            let (label, url) =
+                text.split_once('=').context("--link must have the form LABEL=URL")?;
             Ok(AppearanceLink { label: label.to_owned(), url: url.to_owned() })
         };
         let links: Vec<_> = self.links.iter().map(link).collect::<Result<_>>()?;
@@ -147,11 +149,11 @@ pub(super) async fn appearance(session: &CliSession, command: AppearanceCommand)
         }
         AppearanceCommand::Logo { file, remove, whose } => {
             let read = |file: &PathBuf| {
-                std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))
+                std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))
             };
             let picture = file.as_ref().map(read).transpose()?.unwrap_or_default();
             if picture.is_empty() && !remove {
-                bail!("the file is empty");
+                bail!("the logo file is empty");
             }
             let path = format!("{}/logo", path(session, &whose).await?);
             let response = session

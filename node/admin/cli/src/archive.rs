@@ -22,13 +22,13 @@ const VOLUMES: &[TableColumn<ArchiveVolume>] = &[
     ("MONTH", |volume| json!(volume.month)),
     ("STORE", |volume| json!(volume.store)),
     ("MESSAGES", |volume| json!(volume.messages)),
-    ("ERASED", |volume| json!(volume.erased)),
+    ("PURGED", |volume| json!(volume.erased)),
     ("SEALED AT", |volume| json!(volume.seal.as_ref().map(|seal| seal.number))),
     ("PROBLEM", |volume| json!(volume.problem)),
 ];
 const HOLDS: &[TableColumn<HoldView>] = &[
     ("ID", |hold| json!(hold.id)),
-    ("ADDRESS", |hold| json!(hold.address.as_deref().unwrap_or("everybody"))),
+    ("ADDRESS", |hold| json!(hold.address.as_deref().unwrap_or("all"))),
     ("MAILBOX", |hold| json!(hold.mailbox)),
     ("SINCE", |hold| json!(hold.since.map(format_utc))),
     ("BEFORE", |hold| json!(hold.before.map(format_utc))),
@@ -89,10 +89,10 @@ pub enum ArchiveCommand {
         #[arg(long, value_parser = DIRECTIONS)]
         direction: Option<String>,
     },
-    /// List the holds.
+    /// List the legal holds.
     Holds,
-    /// Place a hold, which prevents a person's mail from being erased from the archive and the
-    /// mailbox.
+    /// Place a legal hold, which prevents an address's mail from being purged from the archive and
+    /// the mailbox.
     Hold {
         /// A local or external address, or `*` for all addresses.
         address: String,
@@ -102,7 +102,7 @@ pub enum ArchiveCommand {
         #[command(flatten)]
         days: DateRange,
     },
-    /// Lift a hold.
+    /// Release a legal hold.
     #[command(name = "release-hold", alias = "lift")]
     Lift {
         /// The id shown by `posthouse archive holds`.
@@ -160,7 +160,9 @@ impl DateRange {
 
 fn parse_date(text: &str) -> Result<u64, String> {
     let seconds = utc::parse_date(text).and_then(|day| u64::try_from(utc::unix_seconds(day)).ok());
-    seconds.map(|seconds| seconds * 1000).ok_or_else(|| "write a day such as 2026-01-31".to_owned())
+    seconds
+        .map(|seconds| seconds * 1000)
+        .ok_or_else(|| "expected a date such as 2026-01-31".to_owned())
 }
 
 pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) -> Result<()> {
@@ -186,13 +188,15 @@ pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) ->
                 HoldInput { address, reason, since: days.since, before: days.end_exclusive() };
             let hold = session.post_as::<HoldView>("archive/holds", &input).await?;
             let text = match hold.mailbox {
-                true => "The hold is placed, on the archive and on the mailbox.",
-                false => "The hold is placed on the archive. No mailbox here has this address.",
+                true => "The legal hold was placed on the archive and on the mailbox.",
+                false => {
+                    "The legal hold was placed on the archive. No local mailbox has this address."
+                }
             };
             session.print_success(text, &hold.json)
         }
         ArchiveCommand::Lift { id } => session.print_success(
-            "The hold is lifted.",
+            "The legal hold was released.",
             &session.delete(&format!("archive/holds/{id}")).await?,
         ),
         ArchiveCommand::Searchers => {
@@ -207,7 +211,7 @@ pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) ->
         ArchiveCommand::Revoke { user } => {
             let id = session.id("users", &user).await?;
             let gone = session.delete(&format!("archive/searchers/{id}")).await?;
-            session.print_success(&format!("{user} may search the archive no more."), &gone)
+            session.print_success(&format!("{user} may no longer search the archive."), &gone)
         }
         ArchiveCommand::Search(command) => search::run(session, command).await,
         ArchiveCommand::Volumes => {

@@ -8,9 +8,9 @@ use serde_json::json;
 use super::{CliSession, output::TableColumn, time::format_utc};
 
 const AUDIT: &[TableColumn<AuditLine>] = &[
-    ("WHEN", |line| json!(format_utc(line.at))),
-    ("WHO", |line| json!(line.who)),
-    ("WHAT", |line| json!(line.text)),
+    ("TIME", |line| json!(format_utc(line.at))),
+    ("ACTOR", |line| json!(line.who)),
+    ("ACTION", |line| json!(line.text)),
 ];
 
 pub(super) async fn audit(session: &CliSession, search: &str, limit: usize) -> Result<()> {

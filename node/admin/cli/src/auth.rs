@@ -60,8 +60,8 @@ pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<(
         }
         AuthCommand::Keytab => session.print_object(&session.get("keytab").await?),
         AuthCommand::PutKeytab { file } => {
-            let keytab = std::fs::read(&file)
-                .with_context(|| format!("{} cannot be read", file.display()))?;
+            let keytab =
+                std::fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
             let response = session
                 .client
                 .send(Method::PUT, "keytab", "application/octet-stream", keytab)
@@ -99,13 +99,13 @@ fn print_finding(finding: &FindingView) {
 
 fn explain(session: &CliSession, failures: &FailureList) -> Result<()> {
     for node in &failures.silent {
-        eprintln!("{} does not answer: what failed there is missing.", sanitized(node));
+        eprintln!("{} did not respond; its failed sign-ins are not listed.", sanitized(node));
     }
     if session.json {
         return session.print_object(&serde_json::to_value(&failures.items)?);
     }
     if failures.items.is_empty() {
-        say!("No failed sign-on is remembered.");
+        say!("No failed sign-ins are recorded.");
     }
     for failure in &failures.items {
         say!(

@@ -17,10 +17,10 @@ use super::{CliSession, format_utc, output::TableColumn};
 const PROXIES: &[TableColumn<ProxyView>] = &[
     ("NAME", |proxy| json!(proxy.name)),
     ("KIND", |proxy| json!(proxy.kind)),
-    ("FROM", |proxy| json!(proxy.networks)),
-    ("FOR", |proxy| json!(proxy.services)),
-    ("AS", |proxy| json!(proxy.account_names)),
-    ("AS USERS OF", |proxy| json!(proxy.domain_names)),
+    ("NETWORKS", |proxy| json!(proxy.networks)),
+    ("SERVICES", |proxy| json!(proxy.services)),
+    ("ACTS AS", |proxy| json!(proxy.account_names)),
+    ("DOMAINS", |proxy| json!(proxy.domain_names)),
 ];
 const CERTIFICATES: &[TableColumn<CertificateView>] = &[
     ("ID", |certificate| json!(certificate.id)),
@@ -28,12 +28,12 @@ const CERTIFICATES: &[TableColumn<CertificateView>] = &[
     ("SUBJECT", |certificate| json!(certificate.subject)),
     ("SHA-256", |certificate| json!(certificate.fingerprint)),
     ("REGISTERED", |certificate| json!(format_utc(certificate.registered))),
-    ("ENDS", |certificate| json!(certificate.ends.map(format_utc))),
+    ("EXPIRES", |certificate| json!(certificate.ends.map(format_utc))),
 ];
 const CA_COLUMNS: &[TableColumn<TrustedAuthorityView>] = &[
     ("SUBJECT", |ca| json!(ca.subject)),
     ("SHA-256", |ca| json!(ca.fingerprint)),
-    ("ENDS", |ca| json!(format_utc(ca.ends))),
+    ("EXPIRES", |ca| json!(format_utc(ca.ends))),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -132,12 +132,13 @@ pub(super) async fn proxy(session: &CliSession, command: ProxyCommand) -> Result
             }
             let body = ProxyInput { networks: from, services, accounts, domains: domain_ids };
             session.put(&format!("proxies/{id}"), &body).await?;
-            session.print_success(&format!("{name} may act as others."), &Value::Null)
+            session.print_success(&format!("{name} may act as other users."), &Value::Null)
         }
         ProxyCommand::Revoke { name, group } => {
             let id = session.id(kind(group), &name).await?;
             session.delete(&format!("proxies/{id}")).await?;
-            session.print_success(&format!("{name} may act as nobody else any more."), &Value::Null)
+            session
+                .print_success(&format!("{name} may no longer act as other users."), &Value::Null)
         }
     }
 }
@@ -157,13 +158,13 @@ pub(super) async fn certificate(
             let id = session.id("users", &name).await?;
             let body = CertificateInput { certificate: read(&file)?, label };
             session.post(&format!("users/{id}/certificates"), &body).await?;
-            session.print_success("The certificate is registered.", &Value::Null)
+            session.print_success("The client certificate was registered.", &Value::Null)
         }
         ClientCertificateCommand::Remove { name, id: certificate } => {
             let id = session.id("users", &name).await?;
             let path = format!("users/{id}/certificates?certificate={certificate}");
             session.delete(&path).await?;
-            session.print_success("The certificate was taken back.", &Value::Null)
+            session.print_success("The client certificate was removed.", &Value::Null)
         }
         ClientCertificateCommand::Authorities => {
             let all = authorities(session).await?;
@@ -172,7 +173,7 @@ pub(super) async fn certificate(
         ClientCertificateCommand::Trust { file } => {
             let body = AuthorityInput { certificate: read(&file)? };
             session.post("client-certificates/authorities", &body).await?;
-            session.print_success("Its certificates are believed.", &Value::Null)
+            session.print_success("The CA is now trusted.", &Value::Null)
         }
         ClientCertificateCommand::Distrust { fingerprint } => {
             let all = authorities(session).await?;
@@ -182,13 +183,13 @@ pub(super) async fn certificate(
                 percent::encode(&fingerprint)
             );
             session.delete(&path).await?;
-            session.print_success("Its certificates are believed no longer.", &Value::Null)
+            session.print_success("The CA is no longer trusted.", &Value::Null)
         }
     }
 }
 
 fn read(file: &Path) -> Result<String> {
-    std::fs::read_to_string(file).with_context(|| format!("{} cannot be read", file.display()))
+    std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))
 }
 
 async fn authorities(session: &CliSession) -> Result<Vec<TrustedAuthorityView>> {
@@ -202,8 +203,10 @@ fn find_fingerprint_by_prefix(authorities: &[TrustedAuthorityView], text: &str) 
     let mut matching = authorities.iter().filter(|ca| ca.fingerprint.starts_with(&text));
     match (matching.next(), matching.next()) {
         (Some(ca), None) => Ok(ca.fingerprint.clone()),
-        (None, _) => bail!("no trusted authority has this fingerprint"),
-        (Some(_), Some(_)) => bail!("several authorities begin so: give more of the fingerprint"),
+        (None, _) => bail!("no trusted CA has this fingerprint"),
+        (Some(_), Some(_)) => {
+            bail!("several CAs match this prefix: specify more of the fingerprint")
+        }
     }
 }
 

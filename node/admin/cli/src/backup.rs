@@ -33,14 +33,14 @@ use super::{
 // and clap would use a doc comment as that command's help text.
 #[derive(Debug, Subcommand)]
 pub enum BackupApiCommand {
-    /// Manage backup plans: target, schedule and retention.
+    /// Manage backup jobs: destination, schedule and retention.
     #[command(subcommand)]
     Plan(PlanCommand),
     /// Create a restore point now and wait for it to complete.
     #[command(name = "run", alias = "now")]
     Now(PlanSelector),
-    /// List the restore points of a plan. With --from, list those at a backup target, which needs
-    /// no running node.
+    /// List the restore points of a backup job. With --from, list those at a backup destination,
+    /// which needs no running node.
     #[command(after_help = backup_target::TARGET_HELP)]
     Points {
         #[command(flatten)]
@@ -60,7 +60,7 @@ pub enum BackupApiCommand {
         /// Write this restore point instead of the current state.
         #[arg(long)]
         point: Option<u64>,
-        /// The plan that the restore point belongs to, if there are several plans.
+        /// The backup job that the restore point belongs to, if there are several.
         #[arg(long, requires = "point")]
         plan: Option<String>,
     },
@@ -81,8 +81,8 @@ pub struct BackupFileArguments {
 /// A backup target and its credentials.
 #[derive(Debug, Args)]
 pub struct RepositoryArguments {
-    /// The backup target of a plan.
-    #[arg(long, value_name = "PLACE")]
+    /// The destination of a backup job.
+    #[arg(long, value_name = "DESTINATION")]
     from: Option<String>,
     #[command(flatten)]
     secret: TargetSecret,
@@ -100,8 +100,9 @@ impl RepositoryArguments {
 
     /// Opens the repository at the backup target.
     pub async fn open(&self) -> Result<Repository> {
-        let location =
-            backup_target::parse_target(self.from.as_deref().context("name a place with --from")?)?;
+        let location = backup_target::parse_target(
+            self.from.as_deref().context("specify a backup destination with --from")?,
+        )?;
         let place = location.open(&self.secret.read_for(&location)?)?;
         Ok(Repository::open(place, &passphrase(self.passphrase_file.as_deref(), false)?).await?)
     }
@@ -120,17 +121,17 @@ impl BackupFileArguments {
     /// Opens the file for reading.
     pub async fn open(&self) -> Result<tokio::fs::File> {
         let opened = tokio::fs::File::open(&self.file).await;
-        opened.with_context(|| format!("{} cannot be read", self.file.display()))
+        opened.with_context(|| format!("cannot read {}", self.file.display()))
     }
 }
 
 fn prompt_passphrase(new: bool) -> Result<Zeroizing<String>> {
     if !std::io::stdin().is_terminal() {
-        bail!("nobody can be asked for the passphrase here: name a file with --passphrase-file");
+        bail!("cannot prompt for the passphrase without a terminal: use --passphrase-file");
     }
-    let first = Zeroizing::new(rpassword::prompt_password("Passphrase of the backup: ")?);
-    if new && *first != rpassword::prompt_password("Once more: ")? {
-        bail!("these are two different passphrases; nothing was done");
+    let first = Zeroizing::new(rpassword::prompt_password("Backup passphrase: ")?);
+    if new && *first != rpassword::prompt_password("Repeat the passphrase: ")? {
+        bail!("the passphrases do not match; nothing was changed");
     }
     Ok(first)
 }
@@ -192,7 +193,11 @@ async fn create(
         Ok(bytes)
     });
     let bytes = done.inspect_err(|_| drop(fs::remove_file(&part)))?;
-    let text = format!("{} has the backup: {} MB.", arguments.file.display(), bytes / 1_000_000);
+    let text = format!(
+        "The backup was written to {} ({} MB).",
+        arguments.file.display(),
+        bytes / 1_000_000
+    );
     session.print_success(&text, &json!({ "file": arguments.file, "bytes": bytes }))
 }
 
@@ -200,7 +205,7 @@ async fn download_to_file(session: &CliSession, path: &str, part: &Path) -> Resu
     let mut options = fs::OpenOptions::new();
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let file = options.write(true).create(true).truncate(true).open(part);
-    let mut file = file.with_context(|| format!("{} cannot be written", part.display()))?;
+    let mut file = file.with_context(|| format!("cannot write {}", part.display()))?;
     let mut bytes = 0;
     session
         .client
@@ -209,7 +214,9 @@ async fn download_to_file(session: &CliSession, path: &str, part: &Path) -> Resu
             file.write_all(chunk)
         })
         .await
-        .with_context(|| format!("no backup was made, and {} is gone again", part.display()))?;
+        .with_context(|| {
+            format!("the backup failed, and the incomplete file {} was deleted", part.display())
+        })?;
     file.sync_all()?;
     Ok(bytes)
 }
@@ -227,7 +234,7 @@ async fn check(arguments: &BackupFileArguments, json: bool) -> Result<()> {
         return Ok(());
     }
     let BackupTotals { mailboxes, messages, bytes } = contents;
-    say!("{} of {}, whole", start.domain, format_utc(start.at.0));
+    say!("The backup of {} from {} is intact.", start.domain, format_utc(start.at.0));
     say!("{mailboxes} mailboxes with {messages} messages, {} MB", bytes / 1_000_000);
     Ok(())
 }

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 /// The help text that describes the syntax of backup targets.
 pub const TARGET_HELP: &str = "\
-Places:
+Storage locations:
   /mnt/backup/mail
   smb://USER@nas.example.com/SHARE/FOLDER
   nfs://nas.example.com/EXPORT?path=FOLDER&uid=1000&gid=1000
@@ -36,10 +36,10 @@ impl TargetSecret {
                 let is_interactive = std::io::IsTerminal::is_terminal(&std::io::stdin());
                 ensure!(
                     is_interactive,
-                    "this place needs its password or secret key: name a file with --secret-file"
+                    "this storage location requires a password or secret key: use --secret-file"
                 );
                 Ok(Zeroizing::new(rpassword::prompt_password(
-                    "Password or secret key of the place: ",
+                    "Password or secret key for the storage location: ",
                 )?))
             }
         }
@@ -49,7 +49,7 @@ impl TargetSecret {
 /// Reads the first line of a file that contains a secret.
 pub(super) fn read_first_line(path: &Path) -> Result<Zeroizing<String>> {
     let text = std::fs::read_to_string(path).map(Zeroizing::new);
-    let text = text.with_context(|| format!("{} cannot be read", path.display()))?;
+    let text = text.with_context(|| format!("cannot read {}", path.display()))?;
     Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()))
 }
 
@@ -61,10 +61,7 @@ pub(super) fn parse_target(text: &str) -> Result<StorageLocation> {
     let (rest, options) = rest.split_once('?').unwrap_or((rest, ""));
     let (server, whole) = rest.split_once('/').unwrap_or((rest, ""));
     let (user, server) = server.rsplit_once('@').unwrap_or(("", server));
-    ensure!(
-        !user.contains(':'),
-        "a password does not belong into a command: name a file with --secret-file"
-    );
+    ensure!(!user.contains(':'), "the URL must not contain a password: use --secret-file");
     let (first, path) = whole.split_once('/').unwrap_or((whole, ""));
     let with_port =
         server.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)));
@@ -80,7 +77,7 @@ pub(super) fn parse_target(text: &str) -> Result<StorageLocation> {
             let endpoint = format!("{scheme}://{server}");
             json!({ "kind": "s3", "endpoint": endpoint, "bucket": first, "path": path, "access_key": user })
         }
-        _ => bail!("{scheme}:// is no kind of place\n\n{TARGET_HELP}"),
+        _ => bail!("{scheme}:// is not a supported type of storage location\n\n{TARGET_HELP}"),
     };
     for (name, value) in options
         .split('&')
@@ -91,7 +88,8 @@ pub(super) fn parse_target(text: &str) -> Result<StorageLocation> {
         fields[name] =
             serde_json::from_str(value).ok().filter(|_| !is_text).unwrap_or(json!(value));
     }
-    serde_json::from_value(fields).with_context(|| format!("this is no place\n\n{TARGET_HELP}"))
+    serde_json::from_value(fields)
+        .with_context(|| format!("invalid storage location\n\n{TARGET_HELP}"))
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ const OWN_COLUMNS: &[TableColumn<CalendarView>] = &[
     ("SHARED WITH", |calendar| json!(shared_with(&calendar.shares))),
 ];
 const SHARED_COLUMNS: &[TableColumn<OthersCalendarView>] = &[
-    ("OF", |calendar| json!(calendar.owner.mail)),
+    ("OWNER", |calendar| json!(calendar.owner.mail)),
     ("KIND", |calendar| json!(calendar.kind)),
     ("NAME", |calendar| json!(calendar.name)),
     ("ENTRIES", |calendar| json!(calendar.objects)),
@@ -97,7 +97,10 @@ async fn calendar_path(session: &CliSession, which: &CalendarSelector) -> Result
             which.calendar,
             which.user
         ),
-        _ => bail!("there are several: give the id that posthouse calendar list shows"),
+        _ => bail!(
+            "several calendars or address books have this name: specify the id that posthouse \
+             calendar list shows"
+        ),
     }
 }
 
@@ -109,19 +112,21 @@ async fn list(session: &CliSession, user: &str) -> Result<()> {
         return Ok(());
     }
     if !found.others.is_empty() {
-        say!("\nOf others:");
+        say!("\nShared by other users:");
         session.print_rows(&found.json, &found.others, None, SHARED_COLUMNS)?;
     }
     for owner in &found.silent {
-        say!("What {} shares cannot be shown at the moment.", owner.mail);
+        say!(
+            "The calendars and address books shared by {} are temporarily unavailable.",
+            owner.mail
+        );
     }
-    say!("\nAddresses for programs: posthouse calendar list {user} --json");
+    say!("\nTo show the URLs for clients: posthouse calendar list {user} --json");
     Ok(())
 }
 
 async fn import(session: &CliSession, which: &CalendarSelector, file: &Path) -> Result<()> {
-    let content =
-        std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
+    let content = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let path = calendar_path(session, which).await?;
     let report = session.upload_as::<CalendarImport>(&format!("{path}/import"), content).await?;
     session.print_success(&describe_import(&report), &report.json)
@@ -130,18 +135,19 @@ async fn import(session: &CliSession, which: &CalendarSelector, file: &Path) -> 
 /// Summarises the result of an import.
 fn describe_import(report: &CalendarImport) -> String {
     let CalendarImport { new, changed, same, refused, reasons, left } = report;
-    let mut lines = vec![format!(
-        "{new} new, {changed} changed, {same} stayed as they were, {refused} not taken."
-    )];
+    let mut lines =
+        vec![format!("{new} new, {changed} changed, {same} unchanged, {refused} rejected.")];
     lines.extend(reasons.iter().map(|reason| {
-        let what = if reason.what.is_empty() { "(without a name)" } else { &reason.what };
+        let what = if reason.what.is_empty() { "(unnamed)" } else { &reason.what };
         format!("  {what}: {}", reason.why)
     }));
     if *refused > reasons.len() {
         lines.push("  …".to_owned());
     }
     if *left > 0 {
-        lines.push(format!("There was no time for {left} of them: import the file again."));
+        lines.push(format!(
+            "The import timed out with {left} items remaining: import the file again."
+        ));
     }
     lines.join("\n")
 }
@@ -189,8 +195,8 @@ mod tests {
         });
         let lines = describe_import(&serde_json::from_value(found).unwrap());
         let lines: Vec<&str> = lines.lines().collect();
-        assert_eq!(lines[0], "2 new, 1 changed, 0 stayed as they were, 2 not taken.");
-        assert_eq!(lines[1..3], ["  (without a name): it is too large", "  …"]);
+        assert_eq!(lines[0], "2 new, 1 changed, 0 unchanged, 2 rejected.");
+        assert_eq!(lines[1..3], ["  (unnamed): it is too large", "  …"]);
         assert!(lines[3].contains("import the file again"), "{lines:?}");
     }
 }

@@ -19,9 +19,9 @@ pub enum CertificateCommand {
 Example:
   posthouse certificate set fullchain.pem privkey.pem
 
-It should name every node, and each name of the setting tls.names; a wildcard will do. Run it again after each renewal.
+The certificate should cover every node and every name in the setting tls.names; a wildcard is accepted. Repeat the command after each renewal.
 
-To have certificates ordered and renewed by themselves (ACME):
+To obtain and renew certificates automatically (ACME):
   posthouse setting set tls.acme.agreed true")]
     Set {
         /// The certificate and its intermediate certificates, in PEM format.
@@ -58,17 +58,20 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
             let response = session.put_as::<TlsView>("tls", &input).await?;
             let warning = match response.missing.as_slice() {
                 [] => String::new(),
-                names => format!(" Clients that ask for {} are warned.", names.join(", ")),
+                names => format!(
+                    " It does not cover {}, so clients that use these names show a warning.",
+                    names.join(", ")
+                ),
             };
             session.print_success(
-                &format!("All nodes use it within seconds.{warning}"),
+                &format!("All nodes will use the certificate within seconds.{warning}"),
                 &response.json,
             )
         }
         CertificateCommand::Reset => {
             session.delete("tls").await?;
             session.print_success(
-                "Nodes use certificates of the domain's own authority.",
+                "The nodes now use certificates issued by the built-in CA.",
                 &Value::Null,
             )
         }
@@ -81,5 +84,5 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
 }
 
 fn read_file(path: &Path) -> Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("{} cannot be read", path.display()))
+    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
 }

@@ -19,7 +19,8 @@ pub(super) struct ApiResponse<T> {
 impl<T: DeserializeOwned> ApiResponse<T> {
     fn parse(json: Value) -> Result<Self> {
         let body = T::deserialize(&json).context(
-            "the node's response has an unexpected format: use the posthouse program of the release that the node runs",
+            "the node's response has an unexpected format: use the posthouse binary of the \
+             release that the node runs",
         )?;
         Ok(Self { body, json })
     }
@@ -91,7 +92,7 @@ impl CliSession {
         let response =
             self.client.send(Method::POST, path, "application/octet-stream", file).await?;
         ApiResponse::parse(
-            serde_json::from_slice(&response).context("the node's answer is not JSON")?,
+            serde_json::from_slice(&response).context("the node's response is not valid JSON")?,
         )
     }
 }

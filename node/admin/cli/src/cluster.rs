@@ -19,9 +19,9 @@ Examples:
     /// Create an invite code with which one new node can join.
     #[command(after_help = "\
 Examples:
-  posthouse cluster invite                            for any node, as long as cluster.invite_minutes says
-  posthouse cluster invite --host n2.example.test     only for a node of this name
-  posthouse cluster invite --minutes 1440             good for a day
+  posthouse cluster invite                            for any node, valid for cluster.invite_minutes
+  posthouse cluster invite --host n2.example.test     only for a node with this host name
+  posthouse cluster invite --minutes 1440             valid for one day
 Then, on the new node:
   posthouse join CODE --host n2.example.test --site berlin")]
     Invite {
@@ -38,7 +38,7 @@ Then, on the new node:
     /// cluster.confirm_joins is enabled.
     #[command(after_help = "\
 Examples:
-  posthouse cluster admit                        whoever waits; asks first
+  posthouse cluster admit                        approve the waiting node, after confirmation
   posthouse cluster admit n2.example.test --yes")]
     Admit {
         /// Host name of the node. Can be omitted if only one node is waiting.
@@ -55,12 +55,12 @@ Examples:
         /// The id shown by `posthouse cluster invites`.
         id: String,
     },
-    /// Permanently remove a node. This is refused while the node holds the only copy of any data.
+    /// Permanently remove a node. This is rejected while the node holds the only copy of any data.
     #[command(after_help = "\
 Examples:
-  posthouse cluster remove n3 --dry-run      what would be done, and what stands against it
-  posthouse cluster remove n3                a running node: `posthouse cluster leave` on it hands its mailboxes over first
-  posthouse cluster remove n3 --force        a dead node that had the only copy of something")]
+  posthouse cluster remove n3 --dry-run      show the steps and anything that blocks them
+  posthouse cluster remove n3                a running node: run `posthouse cluster leave` on it to move its mailboxes first
+  posthouse cluster remove n3 --force        a failed node that held the only copy of some data")]
     Remove {
         /// Node number or host name.
         node: String,
@@ -105,9 +105,9 @@ Then, on the new node:
     /// Rotate the CA that issues node certificates, without downtime.
     #[command(after_help = "\
 Examples:
-  posthouse cluster rotate-ca                all nodes get certificates of a new authority; the old one ends then
-  posthouse cluster status                   shows which nodes are still to get theirs
-  posthouse cluster rotate-ca --finish       do not wait for nodes that are away: they join again by code")]
+  posthouse cluster rotate-ca                issue certificates from a new CA to all nodes, then retire the old CA
+  posthouse cluster status                   show which nodes still need a new certificate
+  posthouse cluster rotate-ca --finish       do not wait for offline nodes; they must rejoin with an invite code")]
     RotateCa {
         /// Stop trusting the old CA now, without waiting for offline nodes.
         #[arg(long)]
@@ -146,7 +146,7 @@ pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Re
         }
         ClusterCommand::Revoke { id } => {
             session.delete(&format!("cluster/invites/{}", percent::encode(&id))).await?;
-            session.print_success("The code of this invite is worthless now.", &Value::Null)
+            session.print_success("The invite was revoked.", &Value::Null)
         }
         command => run_operation(session, command).await,
     }
@@ -163,30 +163,32 @@ async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<
                 .await
         }
         ClusterCommand::Leave { confirm } => {
-            let done = "This node hands everything over and leaves.";
+            let done =
+                "This node is moving its data to other nodes and will then leave the cluster.";
             session.run_operation(ClusterOrder::Leave, confirm, done).await
         }
         ClusterCommand::Replace { node, confirm } => {
             let operation = ClusterOrder::Replace { node: session.node_id(&node).await? };
-            let done = format!("The node that joins with this code takes the place of {node}.");
+            let done = format!("The node that joins with this code replaces {node}.");
             session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::SetSite { node, site, confirm } => {
-            let done = format!("{node} is in the site {site}.");
+            let done = format!("Node {node} was assigned to the site {site}.");
             let operation = ClusterOrder::SetSite { node: session.node_id(&node).await?, site };
             session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::RotateCa { finish, confirm } => {
             let done = if finish {
-                "The old authority is not trusted any more."
+                "The old CA is no longer trusted."
             } else {
-                "Nodes get certificates of the new authority. The old one ends by itself when all have theirs."
+                "The new CA is issuing node certificates. The old CA is retired automatically \
+                 when all nodes have one."
             };
             session.run_operation(ClusterOrder::RotateAuthority { finish }, confirm, done).await
         }
         ClusterCommand::Promote { store, node, confirm } => {
             let operation = ClusterOrder::Promote { store, node: session.node_id(&node).await? };
-            let done = format!("Store {store} goes on with the replica of node {node}.");
+            let done = format!("Store {store} continues with the replica on node {node}.");
             session.run_operation(operation, confirm, &done).await
         }
         ClusterCommand::Status

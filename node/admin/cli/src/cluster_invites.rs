@@ -9,9 +9,9 @@ use super::{CliSession, output::TableColumn, prompt::prompt_to_continue, time::f
 const INVITES: &[TableColumn<InviteView>] = &[
     ("ID", |invite| json!(invite.id)),
     ("STATE", |invite| json!(invite.state)),
-    ("FOR", |invite| json!(invite.host)),
-    ("MADE", |invite| json!(format_utc(invite.created))),
-    ("GOOD UNTIL", |invite| json!(format_utc(invite.expires))),
+    ("HOST", |invite| json!(invite.host)),
+    ("CREATED", |invite| json!(format_utc(invite.created))),
+    ("EXPIRES", |invite| json!(format_utc(invite.expires))),
     ("NODE", |invite| json!(invite.node)),
     ("WAITING", |invite| json!(invite.waiting.as_ref().map(|node| &node.host))),
 ];
@@ -39,27 +39,33 @@ pub(super) async fn admit(session: &CliSession, host: Option<&str>, yes: bool) -
     let waiting = invites.into_iter().filter_map(|one| Some((one.id, one.waiting?)));
     let mut waiting: Vec<_> = waiting.filter(|(_, node)| matches_host(node)).collect();
     let Some((invite, node)) = waiting.pop() else {
-        bail!("no such node waits; `posthouse cluster invites` lists the codes that were made");
+        bail!("no matching node is waiting to join; `posthouse cluster invites` lists the invites");
     };
-    ensure!(waiting.is_empty(), "several nodes wait: say which, by its host name");
+    ensure!(waiting.is_empty(), "several nodes are waiting to join: specify a host name");
     let WaitingNode { host, from, fingerprint, .. } = node;
     if !session.json {
-        say!("{host} at {from} wants to join. The new node must show this fingerprint, too:");
+        say!(
+            "{host} at {from} is requesting to join. Verify that the new node shows this \
+             fingerprint:"
+        );
         say!("  {fingerprint}");
     }
     ensure!(yes || prompt_to_continue(session.json)?, "nothing was changed");
     let path = format!("cluster/invites/{invite}/admit");
     let response = session.post(&path, &AdmitInput { fingerprint }).await?;
-    session.print_success(&format!("{host} may join; it knocks again by itself."), &response)
+    session.print_success(
+        &format!("{host} was approved and will retry the join automatically."),
+        &response,
+    )
 }
 
 /// Prints an invite code with instructions for using it.
 pub(super) fn print_invite(invite: &NewInvite) {
     say!("{}", invite.code);
     say!("");
-    say!("The code works once, until {}.", format_utc(invite.expires));
-    say!("The set-up of the new node asks for it. Or, where that has a command line:");
+    say!("The code can be used once and expires at {}.", format_utc(invite.expires));
+    say!("Enter it during the setup of the new node, or run this command there:");
     say!("  posthouse join CODE --host HOST --site SITE");
-    say!("It has to reach one of: {}", invite.addresses.join(", "));
-    say!("To take it back: posthouse cluster revoke {}", invite.id);
+    say!("The new node must be able to reach one of: {}", invite.addresses.join(", "));
+    say!("To revoke the code: posthouse cluster revoke {}", invite.id);
 }

@@ -63,7 +63,10 @@ impl CliSession {
             }
         }
         if !preview.plan.refuses.is_empty() {
-            bail!("refused, nothing was changed: {}", preview.plan.refuses.join(" "));
+            bail!(
+                "the operation was rejected, and nothing was changed: {}",
+                preview.plan.refuses.join(" ")
+            );
         }
         if !confirm.should_proceed(self.json)? {
             say!("Nothing was changed (--dry-run).");
@@ -111,9 +114,9 @@ fn find_node(status: &ClusterStatus, name: &str) -> Result<u64> {
         found = by_label.map(|node| node.id).collect();
     }
     match found.as_slice() {
-        [] => bail!("there is no node {name}: `posthouse cluster status` lists them"),
+        [] => bail!("node {name} was not found: `posthouse cluster status` lists the nodes"),
         [id] => Ok(*id),
-        several => bail!("several nodes are called {name} ({several:?}): give the number"),
+        several => bail!("several nodes are named {name} ({several:?}): specify the node number"),
     }
 }
 

@@ -21,7 +21,11 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
     push_section(&mut lines, "", table(&node_rows(status)));
     push_section(&mut lines, "", stores(status));
     if status.nodes.iter().filter(|node| is_member(node)).count() > 1 {
-        push_section(&mut lines, "Round trips (who asks, whom)", table(&connectivity_rows(status)));
+        push_section(
+            &mut lines,
+            "Round-trip times (from row to column)",
+            table(&connectivity_rows(status)),
+        );
     }
     push_section(&mut lines, "If a node were lost now", failure_impact_lines(status));
     let moves = status.moves.iter().map(|one| {
@@ -34,9 +38,9 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
             problem_suffix(&one.problem)
         )
     });
-    push_section(&mut lines, "Moves of mailboxes", moves.collect());
+    push_section(&mut lines, "Mailbox moves", moves.collect());
     let planned = status.planned.iter().map(|one| format!("  {} ({})", one.action, one.reason));
-    push_section(&mut lines, "What comes next by itself", planned.collect());
+    push_section(&mut lines, "Planned automatic actions", planned.collect());
     let warnings = status.warnings.iter().map(|text| format!("  ! {text}")).collect();
     push_section(&mut lines, "Needs attention", warnings);
     lines.into_iter().map(|line| sanitized(&line)).collect()
@@ -44,7 +48,7 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
 
 /// Renders the table of stores.
 pub(super) fn stores(status: &ClusterStatus) -> Vec<String> {
-    let heading = ["STORE", "HOME", "LEADER", "REPLICAS", "MAILBOXES", "SIZE", "MAJORITY"];
+    let heading = ["STORE", "HOME", "LEADER", "REPLICAS", "MAILBOXES", "SIZE", "QUORUM"];
     let mut rows = vec![to_strings(&heading)];
     rows.extend(status.stores.iter().map(store_row));
     table(&rows)
@@ -100,7 +104,7 @@ fn problem_suffix(problem: &str) -> String {
 fn format_progress(done: u64, all: u64) -> String {
     match (done.min(all) * 100).checked_div(all) {
         Some(percent) => format!("{percent} % of {}", format_size(all)),
-        None => "not begun".to_owned(),
+        None => "not started".to_owned(),
     }
 }
 
@@ -112,17 +116,17 @@ fn header_lines(status: &ClusterStatus) -> Vec<String> {
         Some(node) => format!("led by node {node}"),
         None => "without a leader".to_owned(),
     };
-    let majority = if group.quorum { "a majority answers" } else { "NO MAJORITY ANSWERS" };
+    let majority = if group.quorum { "quorum OK" } else { "NO QUORUM" };
     let mut lines = vec![
         format!("Cluster {}, seen from node {} ({host})", status.name, status.this_node),
         format!(
-            "Directory: {leader}, voters {}, without vote {}, {majority}, level {}",
+            "Configuration database: {leader}, voters {}, learners {}, {majority}, level {}",
             format_node_ids(&group.voters),
             format_node_ids(&group.learners),
             group.level
         ),
         if status.settings_writable {
-            "Settings: can be changed".to_owned()
+            "Settings: writable".to_owned()
         } else {
             format!("Settings: READ-ONLY: {}", status.read_only_reason)
         },
@@ -130,14 +134,14 @@ fn header_lines(status: &ClusterStatus) -> Vec<String> {
     let authority = &status.authority;
     if !authority.fingerprint.is_empty() {
         lines.push(format!(
-            "Authority: SHA-256 {}, {} days left",
+            "CA: SHA-256 {}, {} days left",
             authority.fingerprint,
             format_optional(authority.days)
         ));
     }
     if !authority.next_fingerprint.is_empty() {
         lines.push(format!(
-            "           is being replaced by {}; still without its certificate: {}",
+            "    is being replaced by {}; nodes still without a new certificate: {}",
             authority.next_fingerprint,
             format_node_ids(&authority.waiting_for)
         ));
@@ -156,7 +160,7 @@ fn node_rows(status: &ClusterStatus) -> Vec<Vec<String>> {
         "CERTIFICATE",
         "CLOCK",
         "DISK FREE",
-        "UP",
+        "UPTIME",
         "LAG",
         "LEADS",
         "HOLDS",
@@ -173,7 +177,7 @@ fn node_row(node: &ClusterNode) -> Vec<String> {
         return row;
     }
     let state = match (node.state, node.reachable) {
-        (_, false) => "NOT REACHED",
+        (_, false) => "UNREACHABLE",
         (ClusterNodeState::Draining, true) => "draining",
         _ => "active",
     };
@@ -198,7 +202,7 @@ fn node_row(node: &ClusterNode) -> Vec<String> {
         node.uptime.map_or_else(|| UNKNOWN.to_owned(), format_uptime),
         match node.domain_last_change {
             Some(at) => {
-                format!("{}, has all until {}", format_optional(node.domain_lag), format_utc(at))
+                format!("{}, current as of {}", format_optional(node.domain_lag), format_utc(at))
             }
             None => format_optional(node.domain_lag),
         },
@@ -223,7 +227,7 @@ fn store_row(store: &ClusterStore) -> Vec<String> {
         store.id.to_string(),
         store.home.to_string(),
         format_optional(store.leader),
-        format!("{} ({} wanted)", replicas.join(", "), store.wanted),
+        format!("{} (target: {})", replicas.join(", "), store.wanted),
         store.mailboxes.to_string(),
         format_size(store.bytes),
         majority.to_owned(),
@@ -233,10 +237,10 @@ fn store_row(store: &ClusterStore) -> Vec<String> {
 fn replica(replica: &ClusterReplica, leader: Option<u64>) -> String {
     let mut notes = Vec::new();
     if !replica.reachable && leader != Some(replica.node) {
-        notes.push("not reached".to_owned());
+        notes.push("unreachable".to_owned());
     }
     if !replica.voter {
-        notes.push("no vote".to_owned());
+        notes.push("learner".to_owned());
     }
     if let Some(progress) = replica.progress {
         notes.push(format!("{progress:.0} %"));
@@ -245,7 +249,7 @@ fn replica(replica: &ClusterReplica, leader: Option<u64>) -> String {
         notes.push(format!("{lag} behind"));
     }
     if let Some(at) = replica.last_change {
-        notes.push(format!("has all until {}", format_utc(at)));
+        notes.push(format!("current as of {}", format_utc(at)));
     }
     if let Some(bodies) = replica.missing_bodies.filter(|bodies| *bodies > 0) {
         notes.push(format!("{bodies} bodies missing"));
@@ -277,7 +281,7 @@ fn link(status: &ClusterStatus, from: u64, to: u64) -> String {
     }
     match status.matrix.iter().find(|link| link.from == from && link.to == to) {
         None => UNKNOWN.to_owned(),
-        Some(link) if !link.reachable => "CUT".to_owned(),
+        Some(link) if !link.reachable => "DOWN".to_owned(),
         Some(link) => match link.round_trip_us {
             None => "yes".to_owned(),
             Some(us) => {

@@ -19,7 +19,7 @@ use crate::{
 pub enum ApiCommand {
     /// Show the status of the node.
     Status,
-    /// Test mail delivery, sign-in and the address book with a temporary user.
+    /// Test mail delivery, sign-in and the global address list with a temporary user.
     Check,
     /// Manage domains.
     #[command(subcommand)]
@@ -27,7 +27,7 @@ pub enum ApiCommand {
     /// Manage users.
     #[command(subcommand)]
     User(users::UserCommand),
-    /// Open, transfer or erase the retained mailboxes of removed users.
+    /// Open, transfer, restore or delete the retained mailboxes of removed users.
     #[command(subcommand)]
     #[command(name = "retained-mailbox", alias = "kept")]
     Kept(retained_mailboxes::RetainedMailboxCommand),
@@ -41,13 +41,13 @@ pub enum ApiCommand {
     /// Manage templates for new users.
     #[command(subcommand)]
     Template(templates::TemplateCommand),
-    /// Manage groups.
+    /// Manage groups, including distribution groups.
     #[command(subcommand)]
     Group(groups::GroupCommand),
     /// Manage aliases.
     #[command(subcommand)]
     Alias(aliases::AliasCommand),
-    /// Manage external contacts in the address book.
+    /// Manage external contacts in the global address list.
     #[command(subcommand)]
     Contact(contacts::ContactCommand),
     /// Import, export and publish users' calendars, task lists, notebooks and address books.
@@ -77,10 +77,11 @@ pub enum ApiCommand {
         /// The address to resolve.
         address: String,
     },
-    /// Manage the external directories that accounts are synchronised from.
+    /// Manage directory connections, from which accounts are synchronised.
     #[command(subcommand)]
     Source(sources::SourceCommand),
-    /// Join or leave a directory domain, and manage its keys and service principal names.
+    /// Join or leave an Active Directory domain, and manage Kerberos keys and service principal
+    /// names.
     #[command(subcommand)]
     Directory(directory::DirectoryCommand),
     /// Diagnose sign-in failures, and manage credentials, access rules and the keytab.
@@ -118,14 +119,14 @@ pub enum ApiCommand {
     /// Manage named network groups. Write @name wherever a network is expected.
     #[command(subcommand)]
     Network(networks_and_times::NamedListCommand),
-    /// Manage named time ranges, which restrict tasks to certain hours.
+    /// Manage named schedules, which restrict tasks to certain hours.
     #[command(subcommand)]
     #[command(name = "schedule", alias = "time")]
     Time(networks_and_times::NamedListCommand),
-    /// Manage the relay host (smart host) for outbound mail.
+    /// Manage the smart host (relay) for outbound mail.
     #[command(subcommand)]
     Relay(relay::RelayCommand),
-    /// Configure the appearance of the webmail and the features that users may use.
+    /// Configure the appearance of webmail and the features that users may use.
     #[command(subcommand)]
     Appearance(appearance::AppearanceCommand),
     /// Manage cluster-wide settings.
@@ -137,7 +138,7 @@ pub enum ApiCommand {
     /// Manage the stores of the cluster, and move mailboxes between them.
     #[command(subcommand)]
     Store(stores::StoreCommand),
-    /// Manage the archive: rules, holds, search, export and integrity checks.
+    /// Manage the archive: rules, legal holds, search, export and integrity checks.
     #[command(subcommand)]
     Archive(archive::ArchiveCommand),
     /// Show the audit log.

@@ -75,7 +75,7 @@ pub enum AppPasswordCommand {
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:
   posthouse auth totp status anna
-  posthouse auth totp off anna        the telephone is lost")]
+  posthouse auth totp off anna        after the user has lost the phone")]
 pub enum TotpCommand {
     /// Show whether a user has two-factor authentication enabled.
     Status {
@@ -138,8 +138,8 @@ fn find_named<T>(items: Vec<T>, name: &str, key: fn(&T) -> (Uuid, &str)) -> Resu
     });
     match (found.next(), found.next()) {
         (Some(item), None) => Ok(item),
-        (None, _) => bail!("there is no {name:?}"),
-        (Some(_), Some(_)) => bail!("there are several {name:?}; use the id"),
+        (None, _) => bail!("{name:?} was not found"),
+        (Some(_), Some(_)) => bail!("several entries are named {name:?}; specify the id"),
     }
 }
 
@@ -163,7 +163,7 @@ pub(super) async fn credentials(session: &CliSession, command: CredentialCommand
         CredentialCommand::SignOut { user } => {
             let id = session.id("users", &user).await?;
             session.post(&format!("users/{id}/sign-out"), &json!({})).await?;
-            session.print_success(&format!("All sessions of {user} are ended."), &Value::Null)
+            session.print_success(&format!("{user} was signed out of all sessions."), &Value::Null)
         }
         CredentialCommand::Access(command) => access(session, command).await,
     }
@@ -182,14 +182,17 @@ async fn app_password(session: &CliSession, command: AppPasswordCommand) -> Resu
             let path = format!("users/{id}/app-passwords");
             let created = session.post_as::<NewAppPassword>(&path, &body).await?;
             let password = sanitized(&created.password);
-            session.print_success(&format!("{password}\nIt is shown this once."), &created.json)
+            session.print_success(
+                &format!("{password}\nThis app password is shown only once."),
+                &created.json,
+            )
         }
         AppPasswordCommand::Revoke { user, name } => {
             let id = session.id("users", &user).await?;
             let all = credentials_of(session, &id).await?;
             let credential = find_named(all.app_passwords, &name, |one| (one.id, &one.name))?.id;
             session.delete(&format!("users/{id}/app-passwords/{credential}")).await?;
-            session.print_success(&format!("{name} works no more."), &Value::Null)
+            session.print_success(&format!("The app password {name} was revoked."), &Value::Null)
         }
     }
 }
@@ -205,7 +208,10 @@ async fn totp(session: &CliSession, command: TotpCommand) -> Result<()> {
         TotpCommand::Off { user } => {
             let id = session.id("users", &user).await?;
             session.delete(&format!("users/{id}/totp")).await?;
-            session.print_success(&format!("{user} has no second factor now."), &Value::Null)
+            session.print_success(
+                &format!("Two-factor authentication was disabled for {user}."),
+                &Value::Null,
+            )
         }
     }
 }
@@ -217,19 +223,19 @@ async fn access(session: &CliSession, command: AccessCommand) -> Result<()> {
             let group = session.optional_uuid("groups", group.as_deref()).await?;
             let body = AccessRuleInput { name, services, group, networks, disabled: false };
             let created = session.post("access-rules", &body).await?;
-            session.print_success("The rule holds on all nodes.", &created)
+            session.print_success("The access rule was added on all nodes.", &created)
         }
         AccessCommand::Set { name, fields } => {
             let rule = find_rule(session, &name).await?;
             let (id, mut rule) = (rule.id, json!(rule));
             set_fields(&mut rule, &fields)?;
             let created = session.put(&format!("access-rules/{id}"), &rule).await?;
-            session.print_success("The rule is changed on all nodes.", &created)
+            session.print_success("The access rule was changed on all nodes.", &created)
         }
         AccessCommand::Remove { name } => {
             let id = find_rule(session, &name).await?.id;
             session.delete(&format!("access-rules/{id}")).await?;
-            session.print_success("The rule is removed.", &Value::Null)
+            session.print_success("The access rule was removed.", &Value::Null)
         }
     }
 }

@@ -26,7 +26,7 @@ pub enum DemoCommand {
 pub(super) async fn demo(session: &CliSession, command: DemoCommand) -> Result<()> {
     let DemoCommand::Users { count, events, contacts } = command;
     if !session.json {
-        say!("Making {count} users with mail…");
+        say!("Creating {count} users with mail…");
     }
     let body =
         serde_json::to_vec(&json!({ "count": count, "events": events, "contacts": contacts }))?;
@@ -34,7 +34,7 @@ pub(super) async fn demo(session: &CliSession, command: DemoCommand) -> Result<(
         session.client.send(Method::POST, "demo/users", "application/json", body).await?;
     let last = String::from_utf8_lossy(&response).lines().last().unwrap_or("").to_owned();
     let last: Value = serde_json::from_str(&last)
-        .context("the node stopped in the middle; what was made stays")?;
+        .context("the node stopped before finishing; the data created so far remains")?;
     if let Some(message) = last["problem"]["message"].as_str() {
         anyhow::bail!("{message}");
     }

@@ -51,7 +51,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   posthouse directory rotate-key
-  posthouse directory rotate-key --now      # a node or a backup was stolen")]
+  posthouse directory rotate-key --now      # after the theft of a node or a backup")]
     RotateKey {
         #[command(flatten)]
         which: MembershipSelector,
@@ -72,8 +72,8 @@ Examples:
         #[arg(long = "name")]
         names: Vec<String>,
     },
-    /// Leave the directory and remove the machine account, keys and source. Synchronised accounts
-    /// are disabled but keep their mail.
+    /// Leave the directory and remove the machine account, keys and directory connection.
+    /// Synchronised accounts are disabled but keep their mail.
     Leave {
         #[command(flatten)]
         which: MembershipSelector,
@@ -83,7 +83,8 @@ Examples:
         user: Option<String>,
         #[command(flatten)]
         password: PasswordArguments,
-        /// Disable the source instead of removing it, and leave its accounts unchanged.
+        /// Disable the directory connection instead of removing it, and leave its accounts
+        /// unchanged.
         #[arg(long)]
         keep_source: bool,
         /// Do not ask for confirmation.
@@ -99,7 +100,7 @@ Examples:
   posthouse directory keys office --user diradmin
   posthouse directory keys ad.example.test --user posthouse    # after `posthouse directory commands`")]
     Keys {
-        /// Name of the source.
+        /// Name of the directory connection.
         source: String,
         #[command(flatten)]
         by: AdminCredentials,
@@ -114,7 +115,7 @@ Examples:
     /// Print the commands that a domain administrator must run if this cluster may not create its
     /// own account.
     Commands {
-        /// DNS name of the domain.
+        /// DNS name of the Active Directory domain.
         #[arg(long)]
         domain: String,
         /// Name of the account.
@@ -129,7 +130,7 @@ Examples:
 /// How to connect to a directory.
 #[derive(Debug, Args)]
 pub struct DirectoryConnection {
-    /// DNS name of the domain, such as ad.example.test.
+    /// DNS name of the Active Directory domain, such as ad.example.test.
     #[arg(long)]
     domain: String,
     /// A domain controller, as host or host:port. Can be repeated. By default, domain controllers
@@ -181,7 +182,7 @@ pub struct AdminCredentials {
 /// Selects a machine account.
 #[derive(Debug, Args)]
 pub struct MembershipSelector {
-    /// DNS name of the domain. Can be omitted if only one domain is joined.
+    /// DNS name of the Active Directory domain. Can be omitted if only one domain is joined.
     domain: Option<String>,
 }
 
@@ -202,11 +203,16 @@ pub(super) async fn directory(session: &CliSession, command: DirectoryCommand) -
                 names: Some(names).filter(|names| !names.is_empty()),
             };
             let response = session.post_as(&format!("directories/{id}/names"), &input).await?;
-            notes(session, "All names are set.", "Not set for want of rights", &response)
+            notes(
+                session,
+                "All service principal names are registered.",
+                "Not registered because of insufficient permissions",
+                &response,
+            )
         }
         DirectoryCommand::Leave { which, user, password, keep_source, yes } => {
             let id = id(session, &which).await?;
-            let question = "Leave the directory? Nobody can sign on with its tickets then.";
+            let question = "Leave the directory? Its Kerberos tickets will no longer be accepted.";
             if !yes && !confirm(question, session.json)? {
                 bail!("nothing was changed");
             }
@@ -252,20 +258,21 @@ async fn join(session: &CliSession, arguments: JoinArguments) -> Result<()> {
     }
     let MembershipView { domain, account, hosts, .. } = &joined.membership;
     say!("Joined {} as {}.", sanitized(domain), sanitized(account));
-    say!("A test sign-on of {} was accepted.", sanitized(&joined.proven));
+    say!("A test sign-in as {} succeeded.", sanitized(&joined.proven));
     for host in hosts {
-        say!("Tickets are taken for {}.", sanitized(host));
+        say!("Kerberos tickets are accepted for {}.", sanitized(host));
     }
     for warning in &joined.warnings {
         say!("! {}", sanitized(warning));
     }
     for trust in &joined.trusts {
         say!(
-            "Another domain, to be added by itself if its people have mail here: {}",
+            "Related Active Directory domain; add it separately if its users need mailboxes \
+             here: {}",
             sanitized(trust)
         );
     }
-    say!("Accounts are being mapped: posthouse source list");
+    say!("Accounts are being synchronised; see posthouse source list");
     Ok(())
 }
 
@@ -284,20 +291,24 @@ fn trust(
     if let Some(expected) = fingerprint {
         if normalize(expected) != normalize(actual) {
             bail!(
-                "the controller shows another certificate than the one to trust: its fingerprint is {actual}"
+                "the domain controller's certificate does not match --trust: its fingerprint is \
+                 {actual}"
             );
         }
         return Ok(pem.to_owned());
     }
     eprintln!("{}", sanitized(&probe.distrust));
-    eprintln!("The controller {} shows this certificate:", sanitized(&probe.controller));
-    eprintln!("  of          {}", sanitized(&certificate.subject));
-    eprintln!("  signed by   {}", sanitized(&certificate.issuer));
+    eprintln!("The domain controller {} presented this certificate:", sanitized(&probe.controller));
+    eprintln!("  subject     {}", sanitized(&certificate.subject));
+    eprintln!("  issuer      {}", sanitized(&certificate.issuer));
     eprintln!("  fingerprint {actual}");
     if session.json || !std::io::stdin().is_terminal() {
-        bail!("compare the fingerprint with the controller's and give it: --trust {actual}");
+        bail!("verify the fingerprint on the domain controller, then add --trust {actual}");
     }
-    if confirm("Is that the fingerprint on the controller, and shall it be trusted?", false)? {
+    if confirm(
+        "Does the fingerprint match the one on the domain controller, and do you trust it?",
+        false,
+    )? {
         Ok(pem.to_owned())
     } else {
         bail!("nothing was changed")
@@ -309,12 +320,15 @@ async fn rotate_key(session: &CliSession, which: &MembershipSelector, now: bool)
     let rotated = session.post_as::<RotatedView>(&path, &json!({})).await?;
     let RotatedView { before, after, overlap_until } = rotated.body;
     let former = match now {
-        true => "Tickets with former ones are refused.".to_owned(),
+        true => "Tickets for previous keys are rejected.".to_owned(),
         false => {
-            format!("Tickets with version {before} are taken until {}.", format_utc(overlap_until))
+            format!(
+                "Tickets for version {before} are accepted until {}.",
+                format_utc(overlap_until)
+            )
         }
     };
-    session.print_success(&format!("The key has version {after} now. {former}"), &rotated.json)
+    session.print_success(&format!("The key version is now {after}. {former}"), &rotated.json)
 }
 
 fn print_commands(session: &CliSession, response: &ApiResponse<Vec<CommandsView>>) -> Result<()> {
@@ -328,11 +342,12 @@ fn print_commands(session: &CliSession, response: &ApiResponse<Vec<CommandsView>
         }
         say!("");
     }
-    say!("# Then, on a node, with the file that was made:");
+    say!("# Then, on a node, install the generated keytab:");
     say!("posthouse auth put-keytab posthouse.keytab");
     say!("");
     say!(
-        "# Or, in an Active Directory, without ktpass and samba-tool exportkeytab: a node makes the keys itself."
+        "# With Active Directory, a node can instead derive the keys without ktpass or \
+         samba-tool exportkeytab:"
     );
     say!("posthouse directory keys SOURCE --user ACCOUNT");
     Ok(())
@@ -360,8 +375,11 @@ async fn id(session: &CliSession, which: &MembershipSelector) -> Result<Uuid> {
     }
     match found.as_slice() {
         [member] => Ok(member.id),
-        [] => bail!("this cluster has joined no such directory: posthouse directory join"),
-        _ => bail!("several directories are joined: name one"),
+        [] => bail!(
+            "this cluster has not joined a matching Active Directory domain: see `posthouse \
+             directory join`"
+        ),
+        _ => bail!("this cluster has joined several Active Directory domains: specify one"),
     }
 }
 
@@ -370,7 +388,7 @@ impl DirectoryConnection {
         let ca = match &self.ca_file {
             None => String::new(),
             Some(path) => std::fs::read_to_string(path)
-                .with_context(|| format!("{} cannot be read", path.display()))?,
+                .with_context(|| format!("cannot read {}", path.display()))?,
         };
         let tls = if self.start_tls { TlsName::StartTls } else { TlsName::Ldaps };
         Ok(DirectoryLocation {

@@ -42,7 +42,7 @@ pub enum DomainCommand {
         /// The alias.
         alias: String,
     },
-    /// Show or set how mail for a domain's leavers (disabled or expired users) is handled.
+    /// Show or set how mail for a domain's disabled or expired users is handled.
     #[command(
         after_help = "Examples:\n  posthouse domain leaver-mail example.com\n  posthouse domain leaver-mail example.com reject\n  posthouse domain leaver-mail example.com --outside true"
     )]
@@ -51,7 +51,7 @@ pub enum DomainCommand {
         name: String,
         #[command(flatten)]
         mail: LeaverArguments,
-        /// Whether mail for leavers may be forwarded to external addresses.
+        /// Whether mail for disabled or expired users may be forwarded to external addresses.
         #[arg(long)]
         outside: Option<bool>,
     },
@@ -80,14 +80,14 @@ pub(super) async fn domain(session: &CliSession, command: DomainCommand) -> Resu
                 .edit_as("domains", &name, |domain: &mut DomainInput| domain.name.clone_from(&to))
                 .await?;
             session.print_success(
-                &format!("{name} is now {to}; mail for {name} still arrives."),
+                &format!("{name} is now {to}; mail for {name} is still delivered."),
                 &Value::Null,
             )
         }
         DomainCommand::AddAlias { name, alias } => {
             let add_alias = |domain: &mut DomainInput| domain.aliases.push(alias.clone());
             session.edit_as("domains", &name, add_alias).await?;
-            session.print_success(&format!("{alias} now stands for {name}."), &Value::Null)
+            session.print_success(&format!("{alias} is now an alias of {name}."), &Value::Null)
         }
         DomainCommand::LeaverMail { name, mail, outside } => {
             leavers::mail(session, "domains", &name, mail, outside).await

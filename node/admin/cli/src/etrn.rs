@@ -16,7 +16,7 @@ const COLUMNS: &[TableColumn<EtrnServerView>] = &[
     ("SERVER", |etrn| json!(etrn.server.host)),
     ("DOMAINS", |etrn| json!(etrn.domains)),
     ("MINUTES", |etrn| json!(etrn.every)),
-    ("DURING", |etrn| json!(etrn.during)),
+    ("SCHEDULE", |etrn| json!(etrn.during)),
 ];
 
 /// A server that is polled with ETRN.
@@ -30,7 +30,7 @@ pub struct EtrnPollArguments {
     /// Polling interval in minutes.
     #[arg(long, default_value_t = EtrnServerInput::default_interval())]
     every: u32,
-    /// Poll only during this time range, named as in `posthouse schedule list`.
+    /// Poll only during this schedule, named as in `posthouse schedule list`.
     #[arg(long, default_value = "")]
     during: String,
 }
@@ -67,12 +67,16 @@ pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<(
         EtrnCommand::Ask { server } => {
             let EtrnServerView { id, server, .. } = find(session, server.as_deref()).await?;
             let result = session.post_as(&format!("pickups/{id}/ask"), &json!({})).await?;
-            print_transcript(session, &result, &format!("{} sends what waits there.", server.host))
+            print_transcript(
+                session,
+                &result,
+                &format!("{} accepted the request to deliver its queued mail.", server.host),
+            )
         }
         EtrnCommand::Remove { server } => {
             let EtrnServerView { id, server, .. } = find(session, Some(&server)).await?;
             let response = session.delete(&format!("pickups/{id}")).await?;
-            session.print_success(&format!("{} is asked no more.", server.host), &response)
+            session.print_success(&format!("{} is no longer polled.", server.host), &response)
         }
     }
 }
@@ -88,7 +92,7 @@ async fn add(session: &CliSession, arguments: EtrnPollArguments) -> Result<()> {
         disabled: false,
     };
     let created = session.post_as::<EtrnServerView>("pickups", &input).await?;
-    let text = format!("{} is asked every {every} minutes.", created.server.host);
+    let text = format!("{} is polled every {every} minutes.", created.server.host);
     session.print_success(&text, &created.json)
 }
 
@@ -107,7 +111,7 @@ async fn find(session: &CliSession, wanted: Option<&str>) -> Result<EtrnServerVi
     }
     match (found.pop(), found.len()) {
         (Some(etrn), 0) => Ok(etrn),
-        (None, _) => bail!("there is no such server: see posthouse etrn list"),
-        _ => bail!("there are several: give the id that posthouse etrn list shows"),
+        (None, _) => bail!("no matching ETRN server was found: see posthouse etrn list"),
+        _ => bail!("several servers match: specify the id that posthouse etrn list shows"),
     }
 }

@@ -59,12 +59,15 @@ pub(super) async fn export(session: &CliSession, command: ExportCommand) -> Resu
         }
     };
     let Some(name) = folder.file_name().filter(|_| folder.symlink_metadata().is_err()) else {
-        bail!("{} is there already: name a new folder", folder.display());
+        bail!("{} already exists: specify a new directory", folder.display());
     };
     let part = folder.with_file_name(format!("{}.unfinished", name.display()));
     let created = std::fs::DirBuilder::new().mode(0o700).create(&part);
     created.with_context(|| {
-        format!("{} cannot be made; if an earlier export has left it, remove it", part.display())
+        format!(
+            "cannot create {}; if it is left over from an earlier export, remove it",
+            part.display()
+        )
     })?;
     let (mut unpacker, mut bytes, mut last_report) = (Unpacker::new(&part), 0, Instant::now());
     let path = format!("{path}/export?format={format}&packing=pieces");
@@ -86,9 +89,9 @@ pub(super) async fn export(session: &CliSession, command: ExportCommand) -> Resu
         }
     };
     std::fs::rename(&part, &folder)
-        .with_context(|| format!("the export stays in {}", part.display()))?;
+        .with_context(|| format!("cannot rename the export; it remains in {}", part.display()))?;
     let text = format!(
-        "Written into {}: {} messages, and {} events, tasks, notes and contacts.",
+        "Exported to {}: {} messages, and {} events, tasks, notes and contacts.",
         folder.display(),
         written.messages,
         written.objects
@@ -96,7 +99,7 @@ pub(super) async fn export(session: &CliSession, command: ExportCommand) -> Resu
     session.print_success(&text, &serde_json::to_value(written)?)?;
     if written.missing > 0 {
         bail!(
-            "{} are damaged here and missing: see \"Not exported.txt\" in the folders",
+            "{} items are damaged and were not exported: see \"Not exported.txt\" in the folders",
             written.missing
         );
     }

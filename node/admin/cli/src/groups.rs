@@ -16,7 +16,7 @@ const GROUPS: &[TableColumn<GroupView>] = &[
     ("DOMAIN", |group| json!(group.account.domain_name)),
     ("MAIL", |group| json!(group.account.mail)),
     ("MEMBERS", |group| json!(group.member_count)),
-    ("MAPPED", |group| json!(group.account.mapped)),
+    ("SYNCHRONISED", |group| json!(group.account.mapped)),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -40,7 +40,7 @@ pub enum GroupCommand {
     },
     /// Replace the members of a group, or add and remove individual members.
     #[command(
-        after_help = "Examples:\n  posthouse group members sales anna otto          exactly these two\n  \
+        after_help = "Examples:\n  posthouse group members sales anna otto          replace all members\n  \
                             posthouse group members sales --add eva --remove otto"
     )]
     Members {

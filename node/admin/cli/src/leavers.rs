@@ -60,6 +60,8 @@ pub(super) async fn mail(
     };
     let input = LeaverMailInput { mail, to, copy, outside };
     let policy = session.put_as::<LeaverMailView>(&path, &input).await?;
-    session
-        .print_success(&format!("Mail for those who left, {name}: {}.", policy.holds), &policy.json)
+    session.print_success(
+        &format!("Mail after offboarding for {name}: {}.", policy.holds),
+        &policy.json,
+    )
 }

@@ -70,8 +70,8 @@ impl CliSession {
         };
         match matching_ids(&candidates, name)[..] {
             [id] => Ok(id),
-            [] => bail!("there is no {name} among the {kind}"),
-            _ => bail!("there are several {name} among the {kind}: give the address"),
+            [] => bail!("{name} was not found among the {kind}"),
+            _ => bail!("several {kind} are named {name}: specify the address"),
         }
     }
 
@@ -100,7 +100,7 @@ impl CliSession {
                 Err(_) => self
                     .uuid("groups", name)
                     .await
-                    .with_context(|| format!("there is no user or group {name}"))?,
+                    .with_context(|| format!("no user or group is named {name}"))?,
             };
             ids.push(id);
         }

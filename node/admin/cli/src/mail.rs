@@ -24,7 +24,7 @@ const RECORDS: &[TableColumn<DnsRecordView>] = &[
     ("TYPE", |record| json!(record.kind)),
     ("NAME", |record| json!(record.name)),
     ("VALUE", |record| json!(record.value)),
-    ("NOW", |record| json!(record.found)),
+    ("PUBLISHED", |record| json!(record.found)),
 ];
 
 /// Selects messages.
@@ -92,7 +92,9 @@ pub enum RulesCommand {
 fn read(file: &Path) -> Result<String> {
     match file.as_os_str() == "-" {
         true => Ok(std::io::read_to_string(std::io::stdin())?),
-        false => std::fs::read_to_string(file).with_context(|| format!("{}", file.display())),
+        false => {
+            std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))
+        }
     }
 }
 
@@ -107,7 +109,10 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
         RulesCommand::Show { .. } if session.json => return session.print_object(&now.json),
         RulesCommand::Show { .. } => {
             if !by_hand.is_empty() {
-                eprintln!("These are not in use: the script {by_hand:?} is, which --json shows.");
+                eprintln!(
+                    "These rules are inactive because the Sieve script {by_hand:?} is active; \
+                     --json shows it."
+                );
             }
             let lines = serde_json::to_string_pretty(&json!(now.rules))?;
             for line in lines.lines() {
@@ -116,11 +121,12 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
             return Ok(());
         }
         RulesCommand::Set { file, .. } => {
-            serde_json::from_str(&read(file)?).context("the file is not JSON")?
+            serde_json::from_str(&read(file)?).context("the file is not valid JSON")?
         }
         RulesCommand::Away { .. } if !by_hand.is_empty() => {
             bail!(
-                "the script {by_hand:?} is in use, which was written by hand: this would turn it off"
+                "the hand-written Sieve script {by_hand:?} is active, and this command would \
+                 deactivate it"
             )
         }
         RulesCommand::Away { text, until, .. } => {
@@ -135,7 +141,7 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
         }
     };
     session.print_success(
-        &format!("The rules of {user} are set."),
+        &format!("The rules of {user} were saved."),
         &session.put(&path, &wanted).await?,
     )
 }
@@ -146,7 +152,7 @@ fn percent_encode_all(text: &str) -> String {
 
 async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: bool) -> Result<()> {
     if id.is_empty() || allow && is == Classification::Spam {
-        bail!("name the id of a message; --allow is for one that is wanted");
+        bail!("specify the id of a message; --allow is valid only with --is wanted");
     }
     let path = format!("messages/{}/wrong", percent_encode_all(id));
     let input = SpamTrainingInput { spam: is == Classification::Spam };
@@ -155,11 +161,14 @@ async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: b
     if !problem.is_empty() && author.is_empty() {
         bail!("{problem}");
     }
-    let learnt = if problem.is_empty() { "Its words are learnt." } else { problem };
+    let learnt =
+        if problem.is_empty() { "The spam filter was trained with the message." } else { problem };
     let more = match (author, allow) {
-        ("", true) => " Nothing proves who has written it, so nobody is allowed.".to_owned(),
+        ("", true) => {
+            " The author is not authenticated, so the allow list was not changed.".to_owned()
+        }
         ("", false) => String::new(),
-        (_, false) => format!(" With --allow, mail of {author} is always taken."),
+        (_, false) => format!(" Use --allow to add {author} to the allow list."),
         (_, true) => {
             for domain in &done.domains {
                 update_sender_lists(
@@ -170,7 +179,7 @@ async fn reclassify(session: &CliSession, id: &str, is: Classification, allow: b
                 )
                 .await?;
             }
-            format!(" Mail of {author} is always taken, if it is proven to come from there.")
+            format!(" Mail from {author} is always accepted if the sender is authenticated.")
         }
     };
     session.print_success(&format!("{learnt}{more}"), &done.json)
@@ -272,9 +281,9 @@ pub(super) async fn script(session: &CliSession, command: ScriptCommand) -> Resu
             let script = ScriptText { text: read(&file)? };
             let set = session.put(&path(domain).await?, &script).await?;
             let what = if script.text.trim().is_empty() {
-                "There is no script now."
+                "The script was removed."
             } else {
-                "The script is in use."
+                "The script is active."
             };
             session.print_success(what, &set)
         }
@@ -313,7 +322,7 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
         say!("(none within the last 30 days)");
     }
     for host in &found.silent {
-        say!("{host} does not say what happened there.");
+        say!("{host} did not respond; its events are not listed.");
     }
     Ok(())
 }
@@ -321,10 +330,10 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
 fn print_event(event: &MessageEvent) {
     let MessageEvent { at, what, from, to, text, .. } = event;
     let from = if from.is_empty() { "<>" } else { from };
-    let junk = if event.junk { ", into Junk" } else { "" };
+    let junk = if event.junk { ", delivered to Junk" } else { "" };
     say!("  {} {what} {from} → {}: {text}{junk}", format_utc(*at), to.join(", "));
     if !event.by.is_empty() {
-        say!("    {} ({} points)", event.by, format_spam_score(event.points));
+        say!("    {} (spam score {})", event.by, format_spam_score(event.points));
     }
     for reason in &event.because {
         say!("    {:>5}  {}", format_spam_score(reason.points), reason.text);
@@ -346,7 +355,7 @@ pub(super) async fn dns(session: &CliSession, domain: Option<String>) -> Result<
     let records = session.get_as::<DnsRecords>(&format!("domains/{id}/records")).await?;
     session.print_rows(&records.json, &records.items, None, RECORDS)?;
     if !session.json {
-        say!("Whole values: posthouse dns {domain} --json");
+        say!("To show the full values: posthouse dns {domain} --json");
     }
     Ok(())
 }
@@ -364,16 +373,16 @@ pub(super) async fn sender(session: &CliSession, command: SenderCommand) -> Resu
         }
         SenderCommand::Set { action, senders, domain } => {
             if senders.is_empty() {
-                bail!("name an address, a domain or a network");
+                bail!("specify an address, a domain or a network");
             }
             let lists =
                 update_sender_lists(session, &path(domain).await?, action, &senders).await?;
             let what = match action {
-                SenderAction::Allow => "always taken, if it is proven to come from there",
-                SenderAction::Block => "never taken",
-                SenderAction::Forget => "judged as any other",
+                SenderAction::Allow => "always accepted if the sender is authenticated",
+                SenderAction::Block => "always rejected",
+                SenderAction::Forget => "filtered normally",
             };
-            session.print_success(&format!("Mail of {} is {what}.", senders.join(", ")), &lists)
+            session.print_success(&format!("Mail from {} is {what}.", senders.join(", ")), &lists)
         }
     }
 }

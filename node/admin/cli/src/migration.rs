@@ -26,13 +26,13 @@ use super::{
 };
 
 const MIGRATION_COLUMNS: &[TableColumn<MigrationPlan>] = &[
-    ("MOVE", |plan| json!(plan.settings.name)),
+    ("MIGRATION", |plan| json!(plan.settings.name)),
     ("STATE", |plan| json!(plan.state)),
-    ("SHARES THE DOMAIN", |plan| json!(plan.settings.shares_domain)),
+    ("SPLIT DOMAIN", |plan| json!(plan.settings.shares_domain)),
 ];
 const DISCOVERED_COLUMNS: &[TableColumn<FoundOwner>] = &[
-    ("NAME THERE", |owner| json!(owner.login)),
-    ("USER HERE", |owner| json!(owner.user)),
+    ("SOURCE NAME", |owner| json!(owner.login)),
+    ("LOCAL USER", |owner| json!(owner.user)),
     ("FILES", |owner| json!(owner.paths)),
 ];
 
@@ -81,13 +81,13 @@ pub struct CutoverArguments {
     /// Local user names or addresses.
     #[arg(required_unless_present_any = ["domain", "all"])]
     users: Vec<String>,
-    /// Switch all users of this domain.
+    /// Cut over all users of this domain.
     #[arg(long, conflicts_with = "users")]
     domain: Option<String>,
-    /// Switch all users of the migration.
+    /// Cut over all users of the migration.
     #[arg(long, conflicts_with_all = ["users", "domain"])]
     all: bool,
-    /// Switch back to the source server. Mail that was delivered here in the meantime remains
+    /// Revert the cutover. Mail that was delivered to this server in the meantime remains
     /// here.
     #[arg(long)]
     back: bool,
@@ -146,7 +146,7 @@ pub enum MigrationCommand {
     DryRun(UserSelection),
     /// Copy new items once.
     Run(UserSelection),
-    /// Copy new items continuously for all users who have not been switched.
+    /// Copy new items continuously for all users who have not been cut over.
     Start(MigrationSelector),
     /// Stop all runs. The next run resumes where they stopped.
     Stop(MigrationSelector),
@@ -160,7 +160,7 @@ pub enum MigrationCommand {
         user: String,
     },
     /// Enable split-domain routing: relay mail to the source server for users who have not been
-    /// switched and for unknown addresses.
+    /// cut over and for unknown addresses.
     Share {
         /// Name of the migration.
         name: String,
@@ -186,8 +186,12 @@ async fn path(session: &CliSession, name: &str) -> Result<String> {
     plans.retain(|plan| plan.settings.name == name || plan.id.to_string() == name);
     match plans.as_slice() {
         [plan] => Ok(format!("migrations/{}", plan.id)),
-        [] => bail!("there is no move {name}: `posthouse migration list` shows them"),
-        _ => bail!("several moves are called {name}: give the id, which `list --json` shows"),
+        [] => {
+            bail!("migration {name} was not found: `posthouse migration list` lists the migrations")
+        }
+        _ => {
+            bail!("several migrations are named {name}: specify the id, which `list --json` shows")
+        }
     }
 }
 
@@ -214,7 +218,7 @@ fn read_users_file(file: &Path) -> Result<Vec<MigrationUserInput>> {
         Some("-") => std::io::read_to_string(std::io::stdin()),
         _ => std::fs::read_to_string(file),
     };
-    let all = all.with_context(|| format!("{} cannot be read", file.display()))?;
+    let all = all.with_context(|| format!("cannot read {}", file.display()))?;
     let person = |line: &str| {
         let mut parts = line.splitn(3, [';', '\t']);
         MigrationUserInput {
@@ -241,8 +245,10 @@ async fn run_job(session: &CliSession, job: MigrationJob, selection: UserSelecti
     let input = MigrationRunInput { job, users: user_ids(session, &selection.users).await? };
     let all = session.post(&format!("{path}/runs"), &input).await?;
     if selection.no_wait {
-        return session
-            .print_success("It runs. `posthouse migration status` shows how far it is.", &all);
+        return session.print_success(
+            "The run has started. `posthouse migration status` shows its progress.",
+            &all,
+        );
     }
     wait_for_runs(session, &path, |user| is_among(input.users.as_deref(), user), false).await
 }
@@ -283,15 +289,28 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
         C::DryRun(selection) => run_job(session, MigrationJob::DryRun, selection).await,
         C::Run(selection) => run_job(session, MigrationJob::Copy, selection).await,
         C::Start(which) => {
-            run_action(session, which, "start", "Who is not switched is kept up to date.").await
+            run_action(
+                session,
+                which,
+                "start",
+                "Users are synchronised continuously until their cutover.",
+            )
+            .await
         }
         C::Stop(which) => {
-            run_action(session, which, "stop", "Stopped. The next run goes on from there.").await
+            run_action(
+                session,
+                which,
+                "stop",
+                "All runs were stopped. The next run resumes where they stopped.",
+            )
+            .await
         }
         C::Finish(which) => {
             let path = path(session, &which.name).await?;
             let left = progress::unswitched_users_warning(session, &path).await?;
-            let message = format!("Finished. Its passwords are gone.{left}");
+            let message =
+                format!("The migration is finished, and its passwords were deleted.{left}");
             run_action(session, which, "finish", &message).await
         }
         C::Status(which) => {
@@ -311,7 +330,10 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
             let path = path(session, &which.name).await?;
             let left = progress::unswitched_users_warning(session, &path).await?;
             let removed = session.delete(&path).await?;
-            session.print_success(&format!("Removed. What has come stays.{left}"), &removed)
+            session.print_success(
+                &format!("The migration was removed. The migrated data remains.{left}"),
+                &removed,
+            )
         }
     }
 }
@@ -319,11 +341,11 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
 async fn add(session: &CliSession, name: &str, sources: &MigrationSources) -> Result<()> {
     let SourcesWithPasswords { origins, passwords } = sources.read()?;
     if origins.is_empty() {
-        bail!("say where from: --imap, --dav or --files");
+        bail!("specify a source with --imap, --dav or --files");
     }
     let settings = MigrationSettings::new(name, origins);
     let plan = session.post("migrations", &MigrationInput { settings, passwords }).await?;
-    let text = format!("Next, say who moves: posthouse migration users {name} --domain DOMAIN");
+    let text = format!("Next, add the users: posthouse migration users {name} --domain DOMAIN");
     session.print_success(&text, &plan)
 }
 
@@ -343,7 +365,7 @@ async fn set(
         settings["origins"] = json!(origins);
     }
     let plan = session.put(&path, &json!({ "settings": settings, "passwords": passwords })).await?;
-    session.print_success("Changed.", &plan)
+    session.print_success("The migration was changed.", &plan)
 }
 
 /// Lists the owners of the files in a file source.
@@ -389,7 +411,10 @@ async fn share_domain(
     let mut settings = session.get_as::<MigrationPlan>(&path).await?.body.settings;
     settings.shares_domain = true;
     let plan = session.put(&path, &MigrationInput { settings, passwords: Vec::new() }).await?;
-    session.print_success("Who is not switched gets mail at the old server.", &plan)
+    session.print_success(
+        "Mail for users who have not been cut over is relayed to the source server.",
+        &plan,
+    )
 }
 
 async fn cut_over(session: &CliSession, arguments: CutoverArguments) -> Result<()> {

@@ -74,10 +74,10 @@ pub(super) async fn time(session: &CliSession, command: NamedListCommand) -> Res
 
 async fn set(session: &CliSession, path: &str, name: &str, input: &impl Serialize) -> Result<()> {
     let response = session.put(&format!("{path}/{name}"), input).await?;
-    session.print_success(&format!("{name} is set."), &response)
+    session.print_success(&format!("{name} was saved."), &response)
 }
 
 async fn remove(session: &CliSession, path: &str, name: &str) -> Result<()> {
     let response = session.delete(&format!("{path}/{name}")).await?;
-    session.print_success(&format!("{name} is gone."), &response)
+    session.print_success(&format!("{name} was removed."), &response)
 }

@@ -25,7 +25,7 @@ pub(super) fn report_password(
     session.print_success(text, &json!({ "password": password.map(Password::expose) }))?;
     match password {
         Some(password) if !session.json => {
-            say!("Password (shown only now): {}", password.expose());
+            say!("Password (shown only once): {}", password.expose());
         }
         _ => {}
     }
@@ -42,7 +42,8 @@ pub(super) fn read_password(source: &PasswordSource) -> Result<(Password, bool)>
         line.trim_end_matches(['\r', '\n']).to_owned()
     } else {
         rpassword::prompt_password("Password (at least 10 characters): ").context(
-            "no terminal to ask for the password: use --password-stdin or --generate-password",
+            "cannot prompt for the password without a terminal: use --password-stdin or \
+             --generate-password",
         )?
     };
     let password = Password::new(text);

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 /// Asks a yes-or-no question. Returns an error if the session is not interactive.
 pub(super) fn confirm(question: &str, json: bool) -> Result<bool> {
     if json || !std::io::stdin().is_terminal() {
-        bail!("nothing was changed: add --yes to do it without being asked");
+        bail!("nothing was changed: add --yes to skip the confirmation");
     }
     ask(question)
 }
@@ -20,9 +20,9 @@ pub(super) fn confirm(question: &str, json: bool) -> Result<bool> {
 /// Asks the administrator whether to continue. Returns an error if the session is not interactive.
 pub(super) fn prompt_to_continue(json: bool) -> Result<bool> {
     if json || !std::io::stdin().is_terminal() {
-        bail!("nothing was changed: add --yes to do it without being asked, or --dry-run");
+        bail!("nothing was changed: add --yes to skip the confirmation, or --dry-run to preview");
     }
-    ask("Go on?")
+    ask("Continue?")
 }
 
 fn ask(question: &str) -> Result<bool> {
@@ -50,21 +50,21 @@ impl PasswordArguments {
     pub(super) fn read(&self, user: &str) -> Result<Zeroizing<String>> {
         if let Some(path) = &self.password_file {
             let text = std::fs::read_to_string(path)
-                .with_context(|| format!("{} cannot be read", path.display()));
+                .with_context(|| format!("cannot read {}", path.display()));
             let text = Zeroizing::new(text?);
             return Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()));
         }
         if std::io::stdin().is_terminal() {
-            let typed = rpassword::prompt_password(format!("Password of {user}: "));
+            let typed = rpassword::prompt_password(format!("Password for {user}: "));
             return Ok(Zeroizing::new(
-                typed.context("give the password by stdin or --password-file")?,
+                typed.context("supply the password on standard input or with --password-file")?,
             ));
         }
         let mut line = Zeroizing::new(String::new());
         std::io::stdin().lock().read_line(&mut line)?;
         let line = Zeroizing::new(line.trim_end_matches(['\r', '\n']).to_owned());
         if line.is_empty() {
-            bail!("give the password of {user} by stdin or --password-file");
+            bail!("supply the password for {user} on standard input or with --password-file");
         }
         Ok(line)
     }

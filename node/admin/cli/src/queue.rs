@@ -14,7 +14,7 @@ const QUEUE: &[TableColumn<QueueEntry>] = &[
         json!(entry.recipients.iter().map(|to| &to.address).collect::<Vec<_>>())
     }),
     ("SIZE", |entry| json!(entry.size)),
-    ("DUE", |entry| json!(format_utc(entry.due))),
+    ("NEXT ATTEMPT", |entry| json!(format_utc(entry.due))),
     ("LAST ERROR", |entry| json!(last_error(entry))),
 ];
 
@@ -43,7 +43,7 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
         QueueCommand::Retry { id } => {
             let path = id.map_or("queue/retry".to_owned(), |id| format!("queue/{id}/retry"));
             session.post(&path, &json!({})).await?;
-            session.print_success("It is tried again now.", &Value::Null)
+            session.print_success("Delivery is being retried now.", &Value::Null)
         }
         QueueCommand::Remove { id } => {
             session.delete(&format!("queue/{id}")).await?;

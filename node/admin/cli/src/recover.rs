@@ -21,12 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The nodes that are permanently lost.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Run it on a node that is left. It says first what may be missing. The lost nodes must be off: whatever they still take is lost.
+Run this command on a remaining node. It first reports possible data loss. The lost nodes must be powered off: any data that they still accept is lost.
 
 Examples:
-  posthouse cluster recover --lost 1 --dry-run      of two nodes the first is lost: what would be done, what may be missing
-  posthouse cluster recover --lost n1,n3            of three nodes two are lost
-  posthouse cluster recover                         the lost ones are removed already, but stores still stand still")]
+  posthouse cluster recover --lost 1 --dry-run      node 1 of two is lost: show the steps and the possible data loss
+  posthouse cluster recover --lost n1,n3            two of three nodes are lost
+  posthouse cluster recover                         the lost nodes are already removed, but stores are still unavailable")]
 pub struct RecoverArguments {
     /// Comma-separated numbers or host names of all nodes that are permanently lost.
     #[arg(long, value_delimiter = ',')]
@@ -53,10 +53,12 @@ pub(super) async fn recover(
     let is_still_member =
         |node: &&ClusterNode| lost.contains(&node.id) && node.state != ClusterNodeState::Removed;
     if let Some(node) = status.nodes.iter().find(is_still_member) {
-        bail!("node {} ({}) answers again and was not given up", node.id, node.host);
+        bail!("node {} ({}) is reachable again and was not removed", node.id, node.host);
     }
-    session
-        .print_success("Done: everything that is left goes on.", &serde_json::to_value(&outcome)?)
+    session.print_success(
+        "Recovery is complete. The remaining nodes have resumed service.",
+        &serde_json::to_value(&outcome)?,
+    )
 }
 
 /// Polls until the node reports that recovery is complete. The node may restart in the meantime and
@@ -69,11 +71,12 @@ async fn wait_for_recovery(session: &CliSession, data: &Path) -> Result<ClusterS
         let waits = match status(data).await {
             Ok(status) if status.recovery.is_empty() => return Ok(status),
             Ok(status) => status.recovery,
-            Err(_) => "this node starts anew".into(),
+            Err(_) => "this node is restarting".into(),
         };
         if begin.elapsed() >= RECOVERY_TIMEOUT {
             bail!(
-                "it is not done yet: {waits}. The node goes on with it by itself; see `posthouse cluster status`"
+                "recovery is not complete yet: {waits}. The node continues it automatically; see \
+                 `posthouse cluster status`"
             );
         }
         if waits != last_reported && !session.json {

@@ -33,13 +33,13 @@ const FOLDERS: &[TableColumn<RecoverableFolderView>] = &[
     ("FOLDER DELETED", |row| json!(row.folder.gone)),
 ];
 const AUDIT_COLUMNS: &[TableColumn<MailboxAuditEntryView>] = &[
-    ("WHEN", |entry| json!(format_utc(entry.at))),
-    ("WHO", |entry| json!(entry.who)),
+    ("TIME", |entry| json!(format_utc(entry.at))),
+    ("ACTOR", |entry| json!(entry.who)),
     ("CLIENT", |entry| json!(format_client(entry))),
     ("ACTION", |entry| json!(entry.action)),
     ("FROM", |entry| json!(entry.from)),
     ("TO", |entry| json!(entry.to)),
-    ("WHAT", |entry| json!(format_affected_items(entry))),
+    ("ITEMS", |entry| json!(format_affected_items(entry))),
 ];
 
 /// Filters a list.
@@ -113,13 +113,13 @@ Examples:
         #[arg(long, value_name = "FOLDER")]
         to: Option<String>,
     },
-    /// Permanently erase recoverable items. Backups and the archive are not affected.
+    /// Permanently delete recoverable items. Backups and the archive are not affected.
     #[command(after_help = "Example:\n  posthouse recoverable-items purge anna 12-345 --yes")]
     #[command(name = "purge", alias = "erase")]
     Erase {
         #[command(flatten)]
         choice: ItemSelection,
-        /// Confirm the erasure, which cannot be undone.
+        /// Confirm the purge, which cannot be undone.
         #[arg(long)]
         yes: bool,
     },
@@ -138,7 +138,7 @@ fn parse_time(text: &str) -> Result<u64, String> {
     let ago = || ZonedDateTime::now().checked_sub(text.parse::<Span>().ok()?).ok();
     let local = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::system()).ok();
     let at = text.parse::<Timestamp>().ok().or_else(|| Some(local().or_else(ago)?.timestamp()));
-    let at = at.ok_or("give a time such as 2h, 3d, 2026-05-04 or 2026-05-04T14:30")?;
+    let at = at.ok_or("expected a time such as 2h, 3d, 2026-05-04 or 2026-05-04T14:30")?;
     Ok(u64::try_from(at.as_millisecond()).unwrap_or(0))
 }
 
@@ -213,10 +213,10 @@ fn print_notes(session: &CliSession, has_more: bool, recovery_days: Option<u32>)
         return;
     }
     if has_more {
-        say!("There may be more: narrow the search, or raise --limit.");
+        say!("There may be more results: narrow the search, or raise --limit.");
     }
     if recovery_days == Some(0) {
-        say!("The domain keeps nothing that is deleted.");
+        say!("Deleted item retention is disabled for this domain.");
     }
 }
 
@@ -269,13 +269,13 @@ async fn run_in_batches(
 
 fn describe_recovery(outcome: &RecoveryResultView) -> String {
     let mut message = match outcome.items {
-        0 => "Nothing came back: see what the bin has with posthouse recoverable-items list."
-            .to_owned(),
-        items => format!("{items} came back, into: {}.", outcome.folders.join(", ")),
+        0 => "No items were recovered: see posthouse recoverable-items list.".to_owned(),
+        items => format!("{items} items were recovered to: {}.", outcome.folders.join(", ")),
     };
     if let left @ 1.. = outcome.in_the_way {
         message += &format!(
-            " {left} stay in the bin, as their folder has another version by now: name another calendar or address book with --to."
+            " {left} items were not recovered because their folder now contains another version: \
+             specify another calendar or address book with --to."
         );
     }
     sanitized(&message)
@@ -310,11 +310,14 @@ pub(super) async fn run(session: &CliSession, command: RecoverableItemsCommand) 
             session.print_success(&describe_recovery(&outcome), &json!(outcome))
         }
         RecoverableItemsCommand::Erase { yes: false, .. } => {
-            bail!("what is erased cannot be got back: add --yes if that is meant")
+            bail!("purged items cannot be recovered: add --yes to confirm")
         }
         RecoverableItemsCommand::Erase { choice, .. } => {
             let outcome = run_in_batches(session, "erase", choice, None).await?;
-            session.print_success(&format!("{} erased for good.", outcome.items), &json!(outcome))
+            session.print_success(
+                &format!("{} items were permanently deleted.", outcome.items),
+                &json!(outcome),
+            )
         }
     }
 }

@@ -28,7 +28,7 @@ pub enum DkimMode {
     Both,
     /// Add one RSA signature that does not cover Date and Message-ID, as Amazon SES requires.
     Rsa,
-    /// Add no signature, because the relay host signs the mail itself.
+    /// Add no signature, because the smart host signs the mail itself.
     None,
 }
 
@@ -61,9 +61,8 @@ impl SmtpServerArguments {
             None => None,
         };
         let ca = match &ca_file {
-            Some(file) => {
-                std::fs::read_to_string(file).with_context(|| format!("{}", file.display()))?
-            }
+            Some(file) => std::fs::read_to_string(file)
+                .with_context(|| format!("cannot read {}", file.display()))?,
             None => String::new(),
         };
         let tls = match tls {
@@ -85,9 +84,9 @@ pub struct RelayScope {
 
 #[derive(Debug, Subcommand)]
 pub enum RelayCommand {
-    /// Show the relay host.
+    /// Show the smart host.
     Show(RelayScope),
-    /// Send outbound mail through a relay host, such as your provider's server or an existing
+    /// Send outbound mail through a smart host, such as your provider's server or an existing
     /// company gateway.
     #[command(
         after_help = "Examples:\n  posthouse relay set smtp.provider.example --user company\n  posthouse relay set gateway.example.com:25 --tls none --domain example.com"
@@ -95,13 +94,14 @@ pub enum RelayCommand {
     Set {
         #[command(flatten)]
         server: SmtpServerArguments,
-        /// The DKIM signatures to add. Without this option the stored value is kept; a new relay host starts with rsa.
+        /// The DKIM signatures to add. Without this option the stored value is kept; a new smart
+        /// host starts with rsa.
         #[arg(long, value_enum)]
         dkim: Option<DkimMode>,
         #[command(flatten)]
         whose: RelayScope,
     },
-    /// Authenticate to the relay host and check that it accepts a recipient, without sending mail.
+    /// Authenticate to the smart host and check that it accepts a recipient, without sending mail.
     /// Shows the SMTP transcript.
     Test {
         /// An external recipient address.
@@ -109,7 +109,7 @@ pub enum RelayCommand {
         #[command(flatten)]
         whose: RelayScope,
     },
-    /// Remove the relay host and deliver directly to the MX hosts of the recipient domains.
+    /// Remove the smart host and deliver directly to the MX hosts of the recipient domains.
     Remove(RelayScope),
 }
 
@@ -126,7 +126,7 @@ pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result
             });
             let input = RelayInput { dkim, ..server.into_input()? };
             let relay = session.put_as::<RelayView>(&path(session, &whose).await?, &input).await?;
-            let text = format!("Mail for outside goes by {}:{}.", input.host, relay.port);
+            let text = format!("Outbound mail is sent through {}:{}.", input.host, relay.port);
             session.print_success(&text, &relay.json)
         }
         RelayCommand::Test { recipient, whose } => {
@@ -134,14 +134,14 @@ pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result
                 Some(domain) => Some(session.id("domains", domain).await?.parse()?),
                 None => None,
             };
-            let success = format!("It takes mail for {recipient}.");
+            let success = format!("The smart host accepts mail for {recipient}.");
             let result =
                 session.post_as("relay/test", &RelayTestInput { domain, recipient }).await?;
             print_transcript(session, &result, &success)
         }
         RelayCommand::Remove(whose) => {
             let relay = session.put(&path(session, &whose).await?, &RelayInput::default()).await?;
-            session.print_success("Mail for outside goes to the mail hosts of its domains.", &relay)
+            session.print_success("The smart host was removed.", &relay)
         }
     }
 }
@@ -160,7 +160,7 @@ pub(super) fn print_transcript(
     }
     match result.problem.as_str() {
         "" => say!("{success}"),
-        problem => anyhow::bail!("it does not do it: {problem}"),
+        problem => anyhow::bail!("the SMTP session failed: {problem}"),
     }
     Ok(())
 }
@@ -178,16 +178,17 @@ pub(super) fn password(user: &str, from_stdin: bool) -> Result<String> {
         std::io::stdin().read_line(&mut line)?;
         return Ok(line.trim_end_matches(['\r', '\n']).to_owned());
     }
-    rpassword::prompt_password(format!("Password of {user}: "))
-        .context("no terminal to ask for the password: use --password-stdin")
+    rpassword::prompt_password(format!("Password for {user}: "))
+        .context("cannot prompt for the password without a terminal: use --password-stdin")
 }
 
 /// Parses `host`, `host:port` or `[address]:port`.
 pub(super) fn host_and_port(text: &str) -> Result<(String, Option<u16>)> {
     match text.rsplit_once(':').filter(|(host, _)| !host.contains(':') || host.ends_with(']')) {
-        Some((host, port)) => {
-            Ok((host.to_owned(), Some(port.parse().with_context(|| format!("{port} is no port"))?)))
-        }
+        Some((host, port)) => Ok((
+            host.to_owned(),
+            Some(port.parse().with_context(|| format!("{port} is not a valid port number"))?),
+        )),
         None => Ok((text.to_owned(), None)),
     }
 }

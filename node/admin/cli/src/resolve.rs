@@ -19,7 +19,7 @@ pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
         say!("{}: {} (posthouse retained-mailbox list)", removed.address, removed.why);
     }
     if resolution.targets.is_empty() {
-        say!("Mail for {address} is refused.");
+        say!("Mail for {address} is rejected.");
     }
     for target in &resolution.targets {
         let destination = if target.user.is_none() { "another server" } else { "mailbox" };

@@ -15,7 +15,7 @@ const RESOURCES: &[TableColumn<ResourceView>] = &[
     ("RESOURCE", |resource| json!(resource.account.name)),
     ("DISPLAY NAME", |resource| json!(resource.account.display_name)),
     ("ADDRESS", |resource| json!(resource.account.mail)),
-    ("PLACE", |resource| json!(resource.place)),
+    ("LOCATION", |resource| json!(resource.place)),
     ("CAPACITY", |resource| json!(resource.capacity)),
     ("MANAGERS", |resource| json!(resource.manager_names)),
 ];
@@ -49,7 +49,7 @@ Examples:
         /// Create equipment instead of a room.
         #[arg(long, conflicts_with = "capacity")]
         equipment: bool,
-        /// How many people the room holds.
+        /// Seating capacity of the room.
         #[arg(long)]
         capacity: Option<u32>,
         /// Location of the resource.
@@ -123,15 +123,14 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
             };
             let changed = session.edit_as("resources", &name, change).await?;
             let who = if ids.is_empty() { "all colleagues".to_owned() } else { bookers.join(", ") };
-            session.print_success(&format!("{name} is booked by {who}."), &changed)
+            session.print_success(&format!("{name} can be booked by {who}."), &changed)
         }
         ResourceCommand::Managers { name, managers } => {
             let id = session.id("resources", &name).await?;
             let body =
                 ManagersInput { managers: session.member_ids(&managers).await?, changed: None };
             let created = session.put(&format!("resources/{id}/managers"), &body).await?;
-            session
-                .print_success(&format!("{name} is looked after by {}.", managers.len()), &created)
+            session.print_success(&format!("{name} has {} managers.", managers.len()), &created)
         }
     }
 }

@@ -25,8 +25,8 @@ const MAILBOXES: &[TableColumn<RetainedMailboxView>] = &[
     ("REMOVED", |mailbox| json!(mailbox.removed.map(format_utc))),
     ("MESSAGES", |mailbox| json!(mailbox.messages)),
     ("SIZE", |mailbox| json!(mailbox.bytes.map(format_size))),
-    ("HELD", |mailbox| json!(mailbox.held)),
-    ("GOES TO", |mailbox| json!(mailbox.successor.as_ref().map(|transfer| &transfer.name))),
+    ("LEGAL HOLD", |mailbox| json!(mailbox.held)),
+    ("TRANSFER TO", |mailbox| json!(mailbox.successor.as_ref().map(|transfer| &transfer.name))),
     ("PROBLEM", |mailbox| json!(mailbox.successor.as_ref().map(|transfer| &transfer.problem))),
     ("ID", |mailbox| json!(mailbox.id)),
 ];
@@ -94,12 +94,12 @@ pub enum RetainedMailboxCommand {
         #[command(flatten)]
         password: PasswordSource,
     },
-    /// Permanently erase a retained mailbox.
+    /// Permanently delete a retained mailbox.
     #[command(name = "delete", alias = "erase")]
     Erase {
         /// The former user's name or address, or the mailbox id.
         name: String,
-        /// Confirm the erasure. Without this option, the command only shows what would be erased.
+        /// Confirm the deletion. Without this option, the command only shows what would be deleted.
         #[arg(long)]
         yes: bool,
     },
@@ -114,10 +114,12 @@ async fn find(session: &CliSession, name: &str) -> Result<RetainedMailboxView> {
     });
     match (all.next(), all.next()) {
         (Some(only), None) => Ok(only),
-        (None, _) => bail!("no mailbox of {name} is kept: see posthouse retained-mailbox list"),
+        (None, _) => {
+            bail!("no retained mailbox matches {name}: see posthouse retained-mailbox list")
+        }
         _ => bail!(
-            "several mailboxes of {name} are kept: give the id, as posthouse retained-mailbox \
-             list shows it"
+            "several retained mailboxes match {name}: specify the id that posthouse \
+             retained-mailbox list shows"
         ),
     }
 }
@@ -136,7 +138,7 @@ async fn open(
     let found = folders.iter().find(|one| one.name == folder);
     let id = found
         .with_context(|| {
-            format!("there is no folder {folder}: see posthouse retained-mailbox open {name}")
+            format!("folder {folder} was not found: see posthouse retained-mailbox open {name}")
         })?
         .id;
     let Some(number) = number else {
@@ -177,8 +179,8 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             let given = session.post_as::<MailboxTransferView>(&path, &target).await?;
             let (to, folder) = (sanitized(&given.name), sanitized(&given.folder));
             let done = format!(
-                "{to} gets it as the folder \"{folder}\". How far it is: posthouse \
-                 retained-mailbox list"
+                "The mailbox is being transferred to {to} as the folder \"{folder}\". \
+                 To show the progress: posthouse retained-mailbox list"
             );
             session.print_success(&done, &given.json)
         }
@@ -186,7 +188,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             let mailbox = find(session, &name).await?;
             let name = new_name.unwrap_or_else(|| sanitized(&mailbox.name));
             if name.is_empty() {
-                bail!("the name of its user is not known: give one with --as");
+                bail!("the former user's name is unknown: specify a name with --as");
             }
             let domain =
                 session.optional_uuid("domains", domain.as_deref()).await?.or(mailbox.domain);
@@ -203,7 +205,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             };
             let path = format!("kept-mailboxes/{}/user", mailbox.id);
             let created = session.post_as::<UserView>(&path, &user).await?;
-            let done = format!("{} has the mailbox.", sanitized(&created.account.mail));
+            let done = format!("The mailbox was restored as {}.", sanitized(&created.account.mail));
             report_password(session, &done, is_generated.then_some(&password))
         }
         RetainedMailboxCommand::Erase { name, yes } => {
@@ -214,10 +216,10 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
                 json!(mailbox.messages)
             );
             if !yes {
-                bail!("{what} would be erased for good. Nothing was changed: add --yes.");
+                bail!("{what} would be permanently deleted. Nothing was changed: add --yes.");
             }
             session.delete(&format!("kept-mailboxes/{}", mailbox.id)).await?;
-            session.print_success(&format!("{what} is erased."), &json!(mailbox))
+            session.print_success(&format!("{what} was deleted."), &json!(mailbox))
         }
     }
 }

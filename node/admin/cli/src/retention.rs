@@ -1,6 +1,5 @@
 //! `posthouse retention`: retention policies, which define how long deleted items are recoverable
-//! and
-//! when old mail is deleted.
+//! and when old mail is deleted.
 
 use std::collections::BTreeSet;
 
@@ -45,12 +44,12 @@ fn days(text: &str) -> Result<RetentionDays, String> {
         _ => text
             .parse()
             .map(|days| RetentionDays(Some(days)))
-            .map_err(|_| "days, off or inherit".to_owned()),
+            .map_err(|_| "expected a number of days, `off` or `inherit`".to_owned()),
     }
 }
 
 fn folder(text: &str) -> Result<(String, RetentionDays), String> {
-    let (name, value) = text.rsplit_once('=').ok_or("write it as NAME=DAYS")?;
+    let (name, value) = text.rsplit_once('=').ok_or("expected NAME=DAYS")?;
     // Normalise the folder name as the server does, so that it matches the name in an existing
     // rule.
     let mut levels: Vec<_> = name.trim().trim_matches('/').split('/').collect();
@@ -121,16 +120,16 @@ fn describe_policy(RetentionView { set, inherited, .. }: &RetentionView) -> Stri
     // A folder without its own rule inherits the rule for all folders.
     let all = set.all.or(inherited.all);
     let mut lines = [
-        ("Deleted items can be got back for", set.bin, inherited.bin),
-        ("Junk is cleaned out after", set.junk, inherited.junk),
-        ("Trash is cleaned out after", set.trash, inherited.trash),
-        ("Sent is cleaned out after", set.sent, inherited.sent),
-        ("All other folders are cleaned out after", set.all, inherited.all),
+        ("Deleted items are recoverable for", set.bin, inherited.bin),
+        ("Messages in Junk are deleted after", set.junk, inherited.junk),
+        ("Messages in Trash are deleted after", set.trash, inherited.trash),
+        ("Messages in Sent are deleted after", set.sent, inherited.sent),
+        ("Messages in all other folders are deleted after", set.all, inherited.all),
     ]
     .map(|(what, own, inherited)| line(what, own, inherited.or(all)))
     .to_vec();
     for name in set.folders.keys().chain(inherited.folders.keys()).collect::<BTreeSet<_>>() {
-        let what = format!("{} is cleaned out after", sanitized(name));
+        let what = format!("Messages in {} are deleted after", sanitized(name));
         let days = |rules: &RetentionRules| rules.folders.get(name).copied();
         lines.push(line(&what, days(set), days(inherited)));
     }
@@ -141,17 +140,18 @@ fn show_preview(session: &CliSession, view: &ApiResponse<RetentionView>) -> Resu
     let preview = view.preview.as_ref().context("the node's response has no preview")?;
     let (messages, mailboxes) = (preview.messages, preview.mailboxes);
     say!(
-        "{}\n\nWith that, {messages} messages in {mailboxes} mailboxes would go now.",
+        "{}\n\nWith this policy, {messages} messages in {mailboxes} mailboxes would be deleted \
+         now.",
         describe_policy(view)
     );
     if messages != 0 {
         session.print_rows(&view.json, &preview.folders, None, FOLDERS)?;
     }
     if preview.held != 0 {
-        say!("{} more stay because of a hold.", preview.held);
+        say!("{} more messages are retained because of a legal hold.", preview.held);
     }
     if preview.not_seen != 0 {
-        say!("{} mailboxes were not looked at.", preview.not_seen);
+        say!("{} mailboxes were not checked.", preview.not_seen);
     }
     say!("Nothing was changed (--dry-run).");
     Ok(())
@@ -160,7 +160,7 @@ fn show_preview(session: &CliSession, view: &ApiResponse<RetentionView>) -> Resu
 async fn run(session: &CliSession) -> Result<()> {
     let mut run = session.post_as::<ExpiryRun>("clean-out", &json!({})).await?;
     if !session.json {
-        say!("Cleaning out …");
+        say!("Applying the retention policies …");
     }
     while run.asked {
         tokio::time::sleep(std::time::Duration::from_millis(500)).await;
@@ -170,7 +170,7 @@ async fn run(session: &CliSession) -> Result<()> {
     let mut text =
         format!("{at}: {} messages and {} empty folders were deleted.", run.messages, run.folders);
     if run.failed != 0 {
-        text += &format!(" {} mailboxes were left out; the log says why.", run.failed);
+        text += &format!(" {} mailboxes were skipped; see the log for the reason.", run.failed);
     }
     session.print_success(&text, &run.json)
 }
@@ -185,7 +185,10 @@ pub(super) async fn run_command(session: &CliSession, command: RetentionCommand)
             let path = path(session, &whose).await?;
             let current = session.get_as::<RetentionView>(&path).await?.body.set;
             if dry_run && !session.json && bin.is_some() {
-                say!("What is in bins for longer than that would be erased; it is not counted.");
+                say!(
+                    "Recoverable items older than this limit would be purged; they are not \
+                     counted below."
+                );
             }
             let given_or = |given: Option<RetentionDays>, days| given.map_or(days, |given| given.0);
             let mut rules = RetentionRules {

@@ -50,7 +50,7 @@ pub(super) async fn check(session: &CliSession, data: &Path) -> Result<()> {
     let user = session
         .post_as::<UserView>("users", &input)
         .await
-        .context("no user can be made for the check")?;
+        .context("cannot create the temporary user for the self-check")?;
     let AccountView { id, mail: address, .. } = user.body.account;
     let check = SelfCheck {
         ports: addresses(&layout)?,
@@ -62,8 +62,8 @@ pub(super) async fn check(session: &CliSession, data: &Path) -> Result<()> {
     let outcome = check.run_all().await;
     let removed = session.delete(&format!("users/{id}?remove_mailbox=true")).await;
     outcome?;
-    removed.context("the user made for the check could not be removed")?;
-    say!("Everything works.");
+    removed.context("cannot remove the temporary user of the self-check")?;
+    say!("All checks passed.");
     Ok(())
 }
 
@@ -71,17 +71,18 @@ impl SelfCheck {
     async fn run_all(&self) -> Result<()> {
         let token = format!("{:016x}", rand::random::<u64>());
         run_step("deliver a message by SMTP", self.check_smtp(&token)).await?;
-        run_step("read it by IMAP, signed on with a password", self.check_imap(&token)).await?;
-        run_step("find a person by LDAP", self.check_ldap()).await?;
-        run_step("sign on to the pages", self.check_web_login()).await
+        run_step("sign in with a password and read the message by IMAP", self.check_imap(&token))
+            .await?;
+        run_step("find the user by LDAP", self.check_ldap()).await?;
+        run_step("sign in to the web UI", self.check_web_login()).await
     }
 
     async fn connect(&self, port: Port) -> Result<TcpStream> {
         let address =
-            self.ports.get(&port).with_context(|| format!("{} is turned off", port.name()))?;
+            self.ports.get(&port).with_context(|| format!("{} is disabled", port.name()))?;
         TcpStream::connect(address)
             .await
-            .with_context(|| format!("{} does not answer", port.name()))
+            .with_context(|| format!("cannot connect to {}", port.name()))
     }
 
     async fn connect_tls(&self, port: Port) -> Result<LineConnection> {
@@ -122,8 +123,7 @@ impl SelfCheck {
     }
 
     async fn check_ldap(&self) -> Result<()> {
-        let url =
-            format!("ldaps://{}", self.ports.get(&Port::Ldaps).context("ldaps is turned off")?);
+        let url = format!("ldaps://{}", self.ports.get(&Port::Ldaps).context("ldaps is disabled")?);
         let settings = ldap3::LdapConnSettings::new().set_config(self.tls.clone());
         let (connection, mut ldap) = ldap3::LdapConnAsync::with_settings(settings, &url).await?;
         let driver = tokio::spawn(connection.drive());
@@ -149,7 +149,7 @@ impl SelfCheck {
             .header("connection", "close")
             .body(body)?;
         let status = sender.send_request(request).await?.status();
-        ensure!(status.is_success(), "the sign-on was answered with \"HTTP/1.1 {status}\"");
+        ensure!(status.is_success(), "the sign-in failed with \"HTTP/1.1 {status}\"");
         Ok(())
     }
 }
@@ -157,7 +157,7 @@ impl SelfCheck {
 async fn run_step(what: &str, work: impl Future<Output = Result<()>>) -> Result<()> {
     let outcome = match timeout(STEP_TIMEOUT, work).await {
         Ok(outcome) => outcome,
-        Err(_) => Err(anyhow::anyhow!("no answer within {} s", STEP_TIMEOUT.as_secs())),
+        Err(_) => Err(anyhow::anyhow!("timed out after {} s", STEP_TIMEOUT.as_secs())),
     };
     let mark = if outcome.is_ok() { "ok  " } else { "FAIL" };
     say!("[{mark}] {what}");
@@ -192,14 +192,14 @@ impl<S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin> LineConnection<S> 
             let line = self.read_line().await?;
             let refused =
                 start.len() == 4 && matches!(line.as_bytes(), [b'4' | b'5', _, _, b' ', ..]);
-            ensure!(!refused, "refused: {line}");
+            ensure!(!refused, "the server rejected the command: {line}");
             let last = line.starts_with(start);
             lines.push(line);
             if last {
                 return Ok(ResponseLines(lines));
             }
         }
-        bail!("the answer is too long")
+        bail!("the response is too long")
     }
 
     async fn command(&mut self, command: &str, end: &str) -> Result<ResponseLines> {

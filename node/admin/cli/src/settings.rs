@@ -44,11 +44,11 @@ pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Re
             let value = serde_json::from_str(&value).unwrap_or_else(|_| json!(value));
             let input = SettingInput { value };
             session.put(&path(&name), &input).await?;
-            session.print_success(&format!("{name} is {}.", input.value), &Value::Null)
+            session.print_success(&format!("{name} was set to {}.", input.value), &Value::Null)
         }
         SettingCommand::Reset { name } => {
             session.put(&path(&name), &SettingInput { value: Value::Null }).await?;
-            session.print_success(&format!("{name} has its default again."), &Value::Null)
+            session.print_success(&format!("{name} was reset to its default."), &Value::Null)
         }
     }
 }

@@ -11,8 +11,12 @@ pub(super) fn print(notice: &SetupNotice, json: bool) -> Result<()> {
         say!("{}", json!({ "set_up": false, "urls": urls, "code": notice.code }));
         return Ok(());
     }
-    say!("This node is not set up yet. Open one of these pages and give the code  {}", notice.code);
+    say!(
+        "This node is not set up yet. Open the setup wizard at one of these URLs and enter the \
+         code  {}",
+        notice.code
+    );
     urls.iter().for_each(|url| say!("  {url}"));
-    say!("Or set it up here: stop the service, run `posthouse setup`, and start it again.");
+    say!("Alternatively, stop the service, run `posthouse setup`, and start the service again.");
     Ok(())
 }

@@ -150,8 +150,7 @@ pub enum SharedMailboxCommand {
     /// List shared mailboxes with their members.
     List(ListArguments),
     /// Add a shared mailbox. Use `posthouse delegate` to change its members and `posthouse user`
-    /// for
-    /// all other changes.
+    /// for all other changes.
     #[command(
         after_help = "Example:\n  posthouse shared-mailbox add info anna reception --display-name 'Example Ltd'"
     )]
@@ -246,8 +245,8 @@ fn find_principal_id<'a>(
     };
     match people.filter(is_match).collect::<Vec<_>>().as_slice() {
         [one] => Ok(one.id),
-        [] => bail!("{wanted} is not among those who have this right"),
-        _ => bail!("there are several who are called {wanted}: give the address"),
+        [] => bail!("{wanted} does not have this permission"),
+        _ => bail!("several users or groups are named {wanted}: specify the address"),
     }
 }
 
@@ -285,8 +284,10 @@ async fn find(session: &CliSession, home: &str, name: &str) -> Result<FolderRow>
     found.retain(|one| one.id == wanted || one.name.to_lowercase() == wanted);
     match (found.pop(), found.len()) {
         (Some(one), 0) => Ok(one),
-        (None, _) => bail!("there is no folder {name}: see posthouse folder list"),
-        _ => bail!("there are several: give the id that posthouse folder list shows"),
+        (None, _) => bail!("folder {name} was not found: see posthouse folder list"),
+        _ => {
+            bail!("several folders have this name: specify the id that posthouse folder list shows")
+        }
     }
 }
 
@@ -334,14 +335,14 @@ pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> 
         DelegateCommand::Add { user, who } => {
             let path = format!("{}/deputies", home(session, &user).await?);
             let all = session.post(&path, &DelegateInput { who: who.clone() }).await?;
-            session.print_success(&format!("{who} acts in the name of {user}."), &all)
+            session.print_success(&format!("{who} is now a delegate of {user}."), &all)
         }
         DelegateCommand::Remove { user, who } => {
             let home = home(session, &user).await?;
             let found = mail_folders(session, &home).await?;
             let id = find_principal_id(found.delegates.iter(), &who)?;
             let gone = session.delete(&format!("{home}/deputies/{id}")).await?;
-            session.print_success(&format!("{who} no longer acts in the name of {user}."), &gone)
+            session.print_success(&format!("{who} is no longer a delegate of {user}."), &gone)
         }
     }
 }
@@ -352,7 +353,7 @@ async fn domain(session: &CliSession, name: Option<&str>) -> Result<Uuid> {
         return session.uuid("domains", name).await;
     }
     let all = session.get_as::<Vec<DomainView>>("domains").await?;
-    Ok(all.iter().find(|domain| domain.primary).context("there is no domain yet")?.id)
+    Ok(all.iter().find(|domain| domain.primary).context("no domain exists yet")?.id)
 }
 
 pub(super) async fn shared_mailbox(

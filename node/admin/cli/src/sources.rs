@@ -21,19 +21,19 @@ const SOURCES: &[TableColumn<SourceView>] = &[
     ("NAME", |source| json!(source.name)),
     ("DIRECTORY", |source| json!(source.directory_domain)),
     ("ENABLED", |source| json!(source.enabled)),
-    ("READ", |source| json!(source.read)),
-    ("FOLLOWS", |source| json!(source.follows)),
+    ("SYNCHRONISED", |source| json!(source.read)),
+    ("CHANGE TRACKING", |source| json!(source.follows)),
     ("ACCOUNTS", |source| json!(source.accounts)),
     ("PROBLEM", |source| json!(source.problem)),
 ];
 
 #[derive(Debug, Subcommand)]
 pub enum SourceCommand {
-    /// List sources.
+    /// List directory connections.
     List,
-    /// Add a source from a TOML file that uses the field names of the API.
+    /// Add a directory connection from a TOML file that uses the field names of the API.
     #[command(after_help = "\
-Example of a file:
+Example file:
   name = 'Company AD'
   directory_domain = 'ad.example.test'
   bind_name = 'posthouse-read@ad.example.test'
@@ -42,27 +42,27 @@ Example of a file:
     Add {
         /// The TOML file.
         file: PathBuf,
-        /// Show what would be mapped without adding the source.
+        /// Show what would be synchronised without adding the connection.
         #[arg(long)]
         dry_run: bool,
     },
-    /// Change the fields or the bind password of a source. If a change would send the password to a
-    /// different server, the password must be entered again.
+    /// Change the fields or the bind password of a connection. If a change would send the password
+    /// to a different server, the password must be entered again.
     #[command(after_help = "\
 Examples:
   posthouse source set office enabled=false removal_threshold_percent=5
   posthouse source set office 'controllers=[\"dc2.ad.example.test\"]' --password-file /root/password
   posthouse source set office --password-file /root/new-password")]
     Set(SourceSetArguments),
-    /// Synchronise a source now.
+    /// Synchronise a directory connection now.
     Sync {
-        /// Name of the source.
+        /// Name of the directory connection.
         name: String,
     },
     /// Disable the accounts that have disappeared from the directory, even though their number
-    /// exceeds the source's removal threshold.
+    /// exceeds the connection's removal threshold.
     ConfirmRemovals {
-        /// Name of the source.
+        /// Name of the directory connection.
         name: String,
     },
     /// Preview how the directory, or one of its entries, would be mapped. Nothing is changed.
@@ -71,7 +71,7 @@ Examples:
   posthouse source preview office --entry anna
   posthouse source preview office --entry anna --mapping new.json")]
     Preview {
-        /// Name of the source.
+        /// Name of the directory connection.
         name: String,
         /// Login name, address, name or distinguished name of an entry.
         #[arg(long)]
@@ -80,22 +80,22 @@ Examples:
         #[arg(long)]
         mapping: Option<PathBuf>,
     },
-    /// Show the mapping of a source, or replace it from a JSON file (`-` for standard input).
+    /// Show the mapping of a connection, or replace it from a JSON file (`-` for standard input).
     #[command(after_help = "\
-Example of a file:
+Example file:
   { \"attributes\": { \"title\": [\"employeeType\", \"title\"] },
     \"filters\": { \"contacts\": \"\" }, \"bases\": [\"ou=Staff,dc=example,dc=test\"] }")]
     Mapping {
-        /// Name of the source.
+        /// Name of the directory connection.
         name: String,
         /// The JSON file with the new mapping.
         #[arg(long)]
         set: Option<PathBuf>,
     },
-    /// Restrict a source to selected accounts, and add the given entries to the selection. Members
-    /// of a selected group are included.
+    /// Restrict a connection to selected accounts, and add the given entries to the selection.
+    /// Members of a selected group are included.
     Choose {
-        /// Name of the source.
+        /// Name of the directory connection.
         name: String,
         /// Users and groups of the directory: login name, address, name or distinguished name.
         #[arg(required = true)]
@@ -104,9 +104,9 @@ Example of a file:
         #[arg(long)]
         remove: bool,
     },
-    /// Remove a source. Its accounts are disabled but keep their mail.
+    /// Remove a directory connection. Its accounts are disabled but keep their mail.
     Remove {
-        /// Name of the source.
+        /// Name of the directory connection.
         name: String,
     },
 }
@@ -114,7 +114,7 @@ Example of a file:
 /// The changes to a source.
 #[derive(Debug, Args)]
 pub struct SourceSetArguments {
-    /// Name of the source.
+    /// Name of the directory connection.
     name: String,
     /// Fields as `name=value`, named as in `source list --json`. A value that is valid JSON is
     /// parsed as JSON.
@@ -136,7 +136,10 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
                 return session.print_object(&session.post("sources/preview", &body).await?);
             }
             let created = session.post("sources", &body).await?;
-            session.print_success("The source was added and is being read.", &created)
+            session.print_success(
+                "The directory connection was added and is being synchronised.",
+                &created,
+            )
         }
         SourceCommand::Set(change) => set_source(session, &change).await,
         SourceCommand::Sync { name } => {
@@ -162,8 +165,10 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
             let view =
                 session.post_as::<MappingView>(&path, &ChooseInput { entries, remove }).await?;
             let text = match view.mapping.mode {
-                ModeName::Chosen => "Done; only the chosen are mapped.",
-                ModeName::All => "Done; all are mapped.",
+                ModeName::Chosen => {
+                    "The selection was saved. Only the selected accounts are synchronised."
+                }
+                ModeName::All => "The selection was saved. All accounts are synchronised.",
             };
             session.print_success(text, &view.json)
         }
@@ -171,7 +176,7 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
             let id = source_id(session, &name).await?;
             session.delete(&format!("sources/{id}")).await?;
             session.print_success(
-                &format!("{name} was removed; its accounts stay, disabled."),
+                &format!("{name} was removed; its accounts were kept and disabled."),
                 &Value::Null,
             )
         }
@@ -183,7 +188,7 @@ async fn mapping(session: &CliSession, name: &str, file: Option<PathBuf>) -> Res
     let path = format!("sources/{}/mapping", source_id(session, name).await?);
     let Some(file) = file else { return session.print_object(&session.get(&path).await?) };
     let changed = session.put(&path, &read_json_file(&file)?).await?;
-    session.print_success("The mapping was changed; the source is being read.", &changed)
+    session.print_success("The mapping was changed; the directory is being synchronised.", &changed)
 }
 
 /// Changes a source. The password is never accepted as an argument, because arguments are visible
@@ -191,7 +196,10 @@ async fn mapping(session: &CliSession, name: &str, file: Option<PathBuf>) -> Res
 async fn set_source(session: &CliSession, change: &SourceSetArguments) -> Result<()> {
     let SourceSetArguments { name, fields, password } = change;
     if fields.iter().any(|field| field.starts_with("bind_password=")) {
-        bail!("others would see the password here: leave it out and add --password-file FILE");
+        bail!(
+            "a password on the command line is visible to other users: use --password-file FILE \
+             instead"
+        );
     }
     let path = format!("sources/{}", source_id(session, name).await?);
     let before = session.get_as::<SourceView>(&path).await?;
@@ -224,5 +232,7 @@ fn is_rejected_field(error: &anyhow::Error, field: &str) -> bool {
 pub(super) async fn source_id(session: &CliSession, name: &str) -> Result<Uuid> {
     let sources = session.get_as::<Vec<SourceView>>("sources").await?;
     let found = sources.iter().find(|source| source.name == name);
-    found.map(|source| source.id).with_context(|| format!("there is no source {name}"))
+    found
+        .map(|source| source.id)
+        .with_context(|| format!("directory connection {name} was not found"))
 }

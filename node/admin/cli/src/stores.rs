@@ -21,7 +21,7 @@ const MOVES: &[TableColumn<MoveView>] = &[
     ("STATE", |row| json!(row.state)),
     ("MESSAGES", |row| json!(format!("{} of {}", row.messages_done, row.messages))),
     ("SIZE", |row| json!(format!("{} of {}", format_size(row.bytes_done), format_size(row.bytes)))),
-    ("ASKED FOR", |row| json!(format_utc(row.created))),
+    ("REQUESTED", |row| json!(format_utc(row.created))),
     ("PROBLEM", |row| json!(row.problem)),
 ];
 
@@ -34,7 +34,7 @@ pub enum StoreCommand {
 Examples:
   posthouse store move anna 2 --dry-run
   posthouse store move anna@example.test 2
-  posthouse store moves                      how far it is")]
+  posthouse store moves                      show the progress")]
     Move {
         /// Login name or address.
         user: String,
@@ -103,35 +103,41 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
                 Err(unknown) => session.id("resources", &user).await.map_err(|_| unknown)?,
             };
             let account = account.parse()?;
-            let done =
-                format!("The mailbox of {user} is being moved; `posthouse store moves` shows it.");
+            let done = format!(
+                "The mailbox of {user} is being moved; `posthouse store moves` shows the progress."
+            );
             session
                 .run_operation(ClusterOrder::MoveMailbox { account, store }, confirm, &done)
                 .await
         }
         StoreCommand::Moves => moves(session).await,
         StoreCommand::Cancel { id, confirm } => {
-            let done = "The move was stopped; the mailbox is where it was.";
+            let done = "The move was cancelled; the mailbox remains in its original store.";
             session.run_operation(ClusterOrder::CancelMove { id: id.parse()? }, confirm, done).await
         }
         StoreCommand::Drain { node, confirm } => {
             let operation = ClusterOrder::Drain { node: session.node_id(&node).await? };
-            let done = format!("{node} is being emptied; `posthouse store list` shows how far.");
+            let done =
+                format!("Node {node} is being drained; `posthouse store list` shows the progress.");
             session.run_operation(operation, confirm, &done).await
         }
         StoreCommand::Undrain { node, confirm } => {
             let operation = ClusterOrder::Activate { node: session.node_id(&node).await? };
-            session.run_operation(operation, confirm, &format!("{node} is in use again.")).await
+            session
+                .run_operation(operation, confirm, &format!("Node {node} is back in service."))
+                .await
         }
         StoreCommand::SetReplicas { store, replicas, confirm } => {
-            let done = format!("Store {store} is to have {replicas} replicas.");
+            let done = format!("The replica count of store {store} was set to {replicas}.");
             session
                 .run_operation(ClusterOrder::SetReplicas { store, replicas }, confirm, &done)
                 .await
         }
         StoreCommand::Transfer { store, node, confirm } => {
             let operation = ClusterOrder::Transfer { store, node: session.node_id(&node).await? };
-            session.run_operation(operation, confirm, &format!("{node} leads store {store}.")).await
+            session
+                .run_operation(operation, confirm, &format!("Node {node} now leads store {store}."))
+                .await
         }
     }
 }

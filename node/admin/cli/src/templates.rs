@@ -24,7 +24,7 @@ pub enum TemplateCommand {
     List,
     /// Add or replace a template from a JSON file (`-` for standard input).
     #[command(after_help = "\
-Example of a file:
+Example file:
   { \"name\": \"sales\", \"quota_bytes\": 5000000000, \"groups\": [\"sales\"],
     \"addresses\": [\"{given}.{surname}\"] }")]
     Put {
@@ -61,7 +61,7 @@ pub(super) async fn template(session: &CliSession, command: TemplateCommand) -> 
                 Some(id) => session.put(&format!("templates/{id}"), &body).await?,
                 None => session.post("templates", &body).await?,
             };
-            session.print_success(&format!("The template {name} was stored."), &created)
+            session.print_success(&format!("The template {name} was saved."), &created)
         }
         TemplateCommand::Remove { name } => {
             let id = require_template_id(session, &name).await?;
@@ -82,5 +82,5 @@ async fn template_id(session: &CliSession, name: &str) -> Result<Option<Uuid>> {
 
 /// Returns the id of a template, or an error if the template does not exist.
 pub(super) async fn require_template_id(session: &CliSession, name: &str) -> Result<Uuid> {
-    template_id(session, name).await?.with_context(|| format!("there is no template {name}"))
+    template_id(session, name).await?.with_context(|| format!("template {name} was not found"))
 }

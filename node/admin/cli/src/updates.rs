@@ -25,7 +25,7 @@ pub enum ClusterUpdateCommand {
 Examples:
   posthouse update cluster start posthouse-1.1.0.update
   posthouse update cluster start https://updates.example.test/posthouse-1.1.0.update
-  posthouse update cluster start posthouse-1.1.0.update --node n3      this one only
+  posthouse update cluster start posthouse-1.1.0.update --node n3      update only this node
   posthouse update cluster status")]
     Start {
         /// File or URL.
@@ -54,21 +54,25 @@ pub async fn updates(session: &CliSession, command: ClusterUpdateCommand) -> Res
             let input = RoundInput { nodes: node_ids };
             let round = session.post_as::<UpdateRound>("updates/round", &input).await?;
             let text = format!(
-                "{} goes to the nodes {:?}, one after the other: see `posthouse update cluster status`.",
+                "{} is being installed on the nodes {:?}, one at a time: see `posthouse update \
+                 cluster status`.",
                 round.version, round.waiting
             );
             session.print_success(&text, &round.json)
         }
         ClusterUpdateCommand::Stop => {
             session.delete("updates/round").await?;
-            session.print_success("The nodes that are left stay as they are.", &Value::Null)
+            session.print_success(
+                "The rollout was stopped. The remaining nodes are not updated.",
+                &Value::Null,
+            )
         }
     }
 }
 
 /// Uploads a file to the node in chunks of the maximum request size.
 async fn upload(session: &CliSession, path: &str) -> Result<()> {
-    let mut file = File::open(path).with_context(|| format!("{path} cannot be read"))?;
+    let mut file = File::open(path).with_context(|| format!("cannot read {path}"))?;
     let size = file.metadata()?.len();
     let mut offset = 0;
     while offset < size || offset == 0 {
@@ -105,7 +109,7 @@ async fn status(session: &CliSession) -> Result<()> {
         return session.print_object(&status.json);
     }
     for node in &status.nodes {
-        let trial = if node.on_trial { ", on trial" } else { "" };
+        let trial = if node.on_trial { ", trial boot" } else { "" };
         say!("{:3} {:32} {}{trial}", node.node, node.host, node.running);
         for text in [&node.work, &node.last, &node.note].into_iter().filter(|text| !text.is_empty())
         {
@@ -115,7 +119,7 @@ async fn status(session: &CliSession) -> Result<()> {
     if let Some(round) = &status.round {
         let state = format!("{:?}", round.state).to_lowercase();
         say!(
-            "\nUpdate to {}: {state}, kept by {:?}, left {:?}",
+            "\nUpdate to {}: {state}, updated nodes {:?}, remaining nodes {:?}",
             round.version,
             round.done,
             round.waiting

@@ -124,7 +124,7 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
         rows.extend(import_table(session, input, arguments.dry_run, &mut passwords).await?);
     }
     if rows.is_empty() {
-        bail!("nobody was imported: there are no users in it");
+        bail!("nothing was imported: the input contains no users");
     }
     let bad = rows.iter().filter(|row| row.state == RowState::Bad).count();
     session.print_rows(&json!(rows), &rows, None, ROWS)?;
@@ -149,7 +149,7 @@ async fn tables_from_directory(
         eprintln!("{note}");
     }
     if found.disabled > 0 {
-        eprintln!("{} users are disabled in the directory and left out.", found.disabled);
+        eprintln!("{} users are disabled in the directory and were skipped.", found.disabled);
     }
     Ok(found.tables)
 }
@@ -165,7 +165,7 @@ async fn import_table(
         session.post_as("users/import", &input).await?.body;
     for column in unknown_columns {
         // JSON quotes the title and escapes its control characters.
-        eprintln!("The column {} is not known and not read.", json!(column));
+        eprintln!("The column {} is unknown and was ignored.", json!(column));
     }
     for note in notes {
         eprintln!("{}", sanitized(&note));
@@ -179,10 +179,14 @@ async fn import_table(
     for batch in lines.chunks(BATCH_SIZE) {
         input.make = batch.to_vec();
         let response = session.post_as::<ImportReport>("users/import", &input).await;
-        let progress = || format!("{done} of {all} were made; run the same again for the others");
+        let progress = || {
+            format!(
+                "{done} of {all} entries were imported; run the command again to import the rest"
+            )
+        };
         let mut created_rows = response.with_context(progress)?.body.rows;
         if let Some(file) = passwords {
-            save_passwords(file, &mut created_rows).context("the passwords cannot be written")?;
+            save_passwords(file, &mut created_rows).context("cannot write the passwords file")?;
         }
         done += batch.len();
         eprintln!("{done} of {all}");
@@ -199,7 +203,7 @@ async fn import_table(
 /// are not overwritten.
 fn create_passwords_file(path: &Path) -> Result<File> {
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-    file.with_context(|| format!("{} cannot be made", path.display()))
+    file.with_context(|| format!("cannot create {}", path.display()))
 }
 
 /// Moves the generated passwords from the report to the file, so that they are not shown anywhere
@@ -222,7 +226,7 @@ fn read(file: &Path) -> Result<Vec<u8>> {
         std::io::Read::read_to_end(&mut std::io::stdin(), &mut bytes)?;
         return Ok(bytes);
     }
-    std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))
+    std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))
 }
 
 /// Returns the candidate character encodings if the user must choose between them. In
@@ -251,12 +255,15 @@ async fn decode_table(
     let found = session.upload_as::<TableText>(&path, read(file)?).await?.body;
     let candidates = charset_candidates(&found, std::io::stderr().is_terminal());
     if !candidates.is_empty() {
-        eprintln!("It is not certain how this file was saved. Say which of these is right:");
+        eprintln!(
+            "The character encoding of the file is ambiguous. Choose the option whose sample is \
+             correct:"
+        );
         for TableReading { charset, sample } in candidates {
             eprintln!("  --charset {charset}: {sample}");
         }
         if !arguments.dry_run {
-            bail!("nobody was imported: repeat it with --charset");
+            bail!("nothing was imported: run the command again with --charset");
         }
     }
     Ok(found.text)

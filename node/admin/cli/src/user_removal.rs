@@ -44,26 +44,29 @@ fn describe_removal(
     let mailbox = format!("{} messages, {}", removal.messages, format_size(removal.bytes));
     let done = match (&removal.successor, removal.stays) {
         (Some(transfer), _) => format!(
-            "{name} can no longer sign on. {} gets the mailbox ({mailbox}) as the folder \"{}\"; then the account is removed.\n\
-             How far it is: posthouse user show {name}",
+            "{name} can no longer sign in. {} receives the mailbox ({mailbox}) as the folder \"{}\"; then the account is removed.\n\
+             To show the progress: posthouse user show {name}",
             transfer.name, transfer.folder
         ),
         (_, true) => format!(
-            "{name} can no longer sign on. The account stays, as its directory still has it: delete it there."
+            "{name} can no longer sign in. The account remains because it still exists in the \
+             directory: delete it there."
         ),
         _ if dry_run && with_mailbox => {
-            format!("{name} is removed, and the mailbox with it ({mailbox}).")
+            format!("{name} is removed, and the mailbox ({mailbox}) is deleted.")
         }
         _ if dry_run => {
             format!(
-                "{name} is removed. The mailbox ({mailbox}) is kept: posthouse retained-mailbox \
-                 list"
+                "{name} is removed. The mailbox ({mailbox}) is retained: see \
+                 posthouse retained-mailbox list"
             )
         }
         _ => return format!("{name} was removed."),
     };
     match dry_run {
-        true => format!("This would be done:\n{done}\nNothing was changed (--dry-run)."),
+        true => {
+            format!("The command would have this effect:\n{done}\nNothing was changed (--dry-run).")
+        }
         false => done,
     }
 }

@@ -26,9 +26,9 @@ const USERS: &[TableColumn<UserView>] = &[
     ("DISPLAY NAME", |user| json!(user.account.display_name)),
     ("MAIL", |user| json!(user.account.mail)),
     ("ENABLED", |user| json!(user.account.enabled)),
-    ("MAPPED", |user| json!(user.account.mapped)),
+    ("SYNCHRONISED", |user| json!(user.account.mapped)),
     ("RIGHTS", |user| json!(user.effective_rights)),
-    ("LAST SIGN-ON", |user| json!(user.last_login.map(format_utc))),
+    ("LAST SIGN-IN", |user| json!(user.last_login.map(format_utc))),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -56,8 +56,8 @@ pub enum UserCommand {
     Add(AddUser),
     /// Import users from a CSV file. Running the command again creates only the missing users.
     #[command(after_help = "\
-The first line names the columns: Name (needed), Password, FullName, Description, MailAddress, Groups, GivenName, Surname,
-Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress; lists in a field are divided by commas.
+The first line names the columns: Name (required), Password, FullName, Description, MailAddress, Groups, GivenName, Surname,
+Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress; multiple values in a field are separated by commas.
 
 Examples:
   posthouse user import staff.csv --template sales --dry-run
@@ -144,7 +144,7 @@ Examples:
     },
     /// Remove a user. The mailbox is retained unless an option specifies otherwise.
     #[command(
-        after_help = "Examples:\n  posthouse user remove anna --mail-to ben       Ben gets the mailbox as a folder\n  \
+        after_help = "Examples:\n  posthouse user remove anna --mail-to ben       transfer the mailbox to ben as a folder\n  \
                             posthouse user remove anna --mail-to ben --dry-run\n  posthouse user remove anna --with-mailbox"
     )]
     Remove(RemoveUser),
@@ -197,8 +197,8 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
             let body = MustChange { must_change: !off };
             session.put(&format!("users/{id}/must-change-password"), &body).await?;
             let text = match off {
-                true => format!("{name} is not asked for a new password."),
-                false => format!("{name} chooses a new password at the next sign-on."),
+                true => format!("{name} is no longer required to change the password."),
+                false => format!("{name} must change the password at the next sign-in."),
             };
             session.print_success(&text, &Value::Null)
         }
@@ -208,11 +208,11 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
         }
         UserCommand::Disable { names, because } => {
             let state = NewState { enabled: false, because };
-            set_state(session, &names, &state, "can no longer sign on").await
+            set_state(session, &names, &state, "can no longer sign in").await
         }
         UserCommand::Enable { names } => {
             let state = NewState { enabled: true, because: String::new() };
-            set_state(session, &names, &state, "can sign on").await
+            set_state(session, &names, &state, "can sign in").await
         }
         UserCommand::Unlock { name } => {
             let id = session.id("users", &name).await?;
@@ -253,8 +253,7 @@ async fn photo(session: &CliSession, name: &str, file: Option<&std::path::Path>)
         session.delete(&path).await?;
         return session.print_success(&format!("The photo of {name} was removed."), &Value::Null);
     };
-    let photo =
-        std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
+    let photo = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     session.client.send(Method::PUT, &path, "application/octet-stream", photo).await?;
     session.print_success(&format!("The photo of {name} was set."), &Value::Null)
 }
@@ -272,7 +271,8 @@ async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
             display_name: add.display_name,
             ..AccountInput::named(&add.name)
         },
-        rights: serde_json::from_value::<RightsName>(json!(add.rights)).context("--rights")?,
+        rights: serde_json::from_value::<RightsName>(json!(add.rights))
+            .context("invalid value for --rights")?,
         password: Some(password.expose().to_owned()),
         must_change_password: add.must_change,
         template,

@@ -23,7 +23,7 @@ const RETENTION: &[TableColumn<ArchiveRetention>] = &[
     ("DOMAIN", |rule| cell_or(&rule.domain, "all")),
     ("ADDRESS", |rule| cell_or(&rule.address, "all")),
     ("DIRECTION", |rule| cell_or(&rule.direction, "all")),
-    ("DAYS", |rule| cell_or(&rule.days, "for ever")),
+    ("DAYS", |rule| cell_or(&rule.days, "forever")),
 ];
 
 fn cell_or(value: &Option<impl Serialize>, placeholder: &str) -> Value {
@@ -77,7 +77,7 @@ pub(super) async fn set_retention(
     let days = match (period, period.parse()) {
         ("none" | "forever", _) => None,
         (_, Ok(days)) => Some(days),
-        _ => bail!("write a number of days, forever or none"),
+        _ => bail!("the retention period must be a number of days, `forever` or `none`"),
     };
     let new = ArchiveRetention {
         domain: domain.map(|domain| domain.to_lowercase()),
@@ -108,11 +108,11 @@ fn print(session: &CliSession, rules: &ApiResponse<ArchiveRules>) -> Result<()> 
         return session.print_object(&rules.json);
     }
     match rules.scopes.is_empty() {
-        true => say!("Nothing is archived."),
+        true => say!("Archiving is disabled."),
         false => session.print_rows(&rules.json, &rules.scopes, None, SCOPES)?,
     }
     if rules.retention.is_empty() {
-        say!("\nWhat is in the archive stays for ever.");
+        say!("\nArchived mail is retained forever.");
         return Ok(());
     }
     say!("");

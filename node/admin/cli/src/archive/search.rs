@@ -20,7 +20,7 @@ use crate::{CliSession, format_utc, output::TableColumn};
 const RESULT_COLUMNS: &[TableColumn<ArchivedMessage>] = &[
     ("ID", |message| json!(message.id)),
     ("ACCEPTED", |message| json!(format_utc(message.at))),
-    ("WAY", |message| json!(message.directions)),
+    ("DIRECTION", |message| json!(message.directions)),
     ("SENDER", |message| json!(message.sender)),
     ("RECIPIENTS", |message| {
         json!(message.recipients.iter().map(|to| &to.address).collect::<Vec<_>>())
@@ -122,7 +122,7 @@ pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<
             }
             session.print_rows(&found.json, &found.items, None, RESULT_COLUMNS)?;
             if let Some(next) = &found.next {
-                say!("There is more: --from {next}");
+                say!("To show more results, add --from {next}");
             }
             if found.damaged != 0 {
                 say!("{} records cannot be read: run posthouse archive verify", found.damaged);
@@ -141,7 +141,7 @@ pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<
             )
             .await?;
             session.print_success(
-                &format!("{} has the message.", file.display()),
+                &format!("The message was saved to {}.", file.display()),
                 &json!({ "file": file }),
             )
         }
@@ -163,7 +163,7 @@ async fn download_to_file(session: &CliSession, path: &str, file: &Path) -> Resu
     part.push(".part");
     let opened =
         fs::OpenOptions::new().mode(0o600).write(true).create(true).truncate(true).open(&part);
-    let mut out = opened.with_context(|| format!("{} cannot be written", file.display()))?;
+    let mut out = opened.with_context(|| format!("cannot write {}", file.display()))?;
     let (mut bytes, show_progress) = (0, !session.json && std::io::stderr().is_terminal());
     let write_chunk = |chunk: &[u8]| {
         let before = bytes / 1_000_000;

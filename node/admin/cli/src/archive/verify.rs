@@ -16,11 +16,10 @@ use super::CliSession;
 use crate::output::sanitized;
 
 pub(super) async fn read(file: &Path) -> Result<ExportVerification> {
-    let opened =
-        fs::File::open(file).with_context(|| format!("{} cannot be read", file.display()))?;
+    let opened = fs::File::open(file).with_context(|| format!("cannot read {}", file.display()))?;
     let checked =
         tokio::task::spawn_blocking(move || verify_export(BufReader::new(opened))).await?;
-    checked.with_context(|| format!("{} is no whole export of the archive", file.display()))
+    checked.with_context(|| format!("{} is not a complete archive export", file.display()))
 }
 
 /// Prints the result of checking an export, and fails if the export is invalid. `logged` is whether
@@ -38,18 +37,21 @@ pub(super) fn print_result(
         for problem in &checked.problems {
             say!("{}", sanitized(problem));
         }
-        say!("{} messages fit their hashes and envelopes.", checked.messages);
+        say!("{} messages match their hashes and envelopes.", checked.messages);
         say!("Fingerprint: {}", checked.fingerprint);
         match logged {
-            Some(true) => say!("The audit log has this fingerprint."),
+            Some(true) => say!("The audit log contains this fingerprint."),
             Some(false) => {}
-            None => say!("Whoever gets the file can compare this with the one in the audit log."),
+            None => {
+                say!("The recipient of the file can compare this fingerprint with the audit log.")
+            }
         }
     }
-    ensure!(checked.problems.is_empty(), "the export is not what was archived");
+    ensure!(checked.problems.is_empty(), "the export does not match the archived messages");
     ensure!(
         logged != Some(false),
-        "the audit log here has no such fingerprint: the export was changed, or is of another server"
+        "the fingerprint is not in the audit log: the export was modified or comes from another \
+         server"
     );
     Ok(())
 }
@@ -101,7 +103,7 @@ pub(super) async fn volumes(session: &CliSession, against: Option<&Path>) -> Res
         let result = verify_volume(session, id, seal).await?;
         if !session.json {
             let VolumeResult { messages, erased, problems, .. } = &result;
-            say!("{month} {id}: {messages} messages read, {erased} erased by retention");
+            say!("{month} {id}: {messages} messages read, {erased} purged by retention");
             for problem in problems {
                 say!("  {problem}");
             }
@@ -112,7 +114,7 @@ pub(super) async fn volumes(session: &CliSession, against: Option<&Path>) -> Res
     if session.json || wrong == 0 {
         session.print_success("The archive is unchanged.", &json!(results))?;
     }
-    ensure!(wrong == 0, "{wrong} volumes are not what they were: keep the backups that you have");
+    ensure!(wrong == 0, "{wrong} volumes failed verification: keep your existing backups");
     Ok(())
 }
 
@@ -120,7 +122,10 @@ fn read_saved_volumes(file: &Path) -> Result<Vec<VolumeSeal>> {
     let saved = fs::read(file).map_err(anyhow::Error::from);
     let saved = saved.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     saved.with_context(|| {
-        format!("{} is not what posthouse archive volumes --json prints", file.display())
+        format!(
+            "{} does not contain the output of `posthouse archive volumes --json`",
+            file.display()
+        )
     })
 }
 

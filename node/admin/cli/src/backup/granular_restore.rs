@@ -1,6 +1,5 @@
 //! `posthouse backup browse` and `posthouse backup restore-items`: restores parts of a restore
-//! point into
-//! the running cluster.
+//! point into the running cluster.
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
@@ -39,7 +38,7 @@ const FOLDERS: &[TableColumn<SavedFolderView>] = &[
 const ITEMS: &[TableColumn<SavedItemHit>] = &[
     ("FOLDER", |hit| json!(hit.folder)),
     ("ITEM", |hit| json!(hit.item.number)),
-    ("CAME", |hit| json!(format_utc(hit.item.received.0))),
+    ("RECEIVED", |hit| json!(format_utc(hit.item.received.0))),
     ("FROM", |hit| json!(hit.item.from)),
     ("SUBJECT", |hit| json!(hit.item.subject)),
 ];
@@ -78,7 +77,7 @@ pub enum GranularRestoreCommand {
 /// Selects a restore point.
 #[derive(Debug, Args)]
 pub struct RestorePointSelector {
-    /// Name of the plan, if there are several.
+    /// Name of the backup job, if there are several.
     #[arg(long)]
     plan: Option<String>,
     /// Number of the restore point, as listed by `posthouse backup points`. Defaults to the newest.
@@ -90,10 +89,10 @@ pub struct RestorePointSelector {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  posthouse backup restore-items anna --folder Projects                    into \"Restored <date>/Projects\"
+  posthouse backup restore-items anna --folder Projects            into \"Restored <date>/Projects\"
   posthouse backup restore-items anna --folder INBOX --item 4711 --way missing
   posthouse backup restore-items anna --way replace --preview
-  posthouse backup restore-items bob@example.test --to anna                also when bob was removed
+  posthouse backup restore-items bob@example.test --to anna        even if bob was removed
   posthouse backup restore-items --domain example.test --way missing")]
 pub struct RestoreArguments {
     /// Address of the mailbox.
@@ -154,7 +153,9 @@ impl<'a> RestorePoint<'a> {
             Some(id) => id,
             None => {
                 let newest = plans::list_points(session, plan).await?.first().map(|point| point.id);
-                newest.context("there is no restore point yet: `posthouse backup run` makes one")?
+                newest.context(
+                    "no restore point exists yet: create one with `posthouse backup run`",
+                )?
             }
         };
         Ok(Self { session, plan, id })
@@ -184,7 +185,8 @@ impl<'a> RestorePoint<'a> {
             "restore point {} has no mailbox {name}: `posthouse backup browse` lists them",
             self.id
         );
-        let many = format!("there are several {name}; give the whole address, or one of these ids");
+        let many =
+            format!("several mailboxes match {name}; specify the full address or one of these ids");
         unique(found.items.iter().filter(is_match).map(|mailbox| mailbox.id), none, many)
     }
 
@@ -198,10 +200,12 @@ impl<'a> RestorePoint<'a> {
             None => folder.path == name || folder.name == name,
         };
         let none = format!(
-            "the mailbox had no folder {name}: `posthouse backup browse MAILBOX` lists them"
+            "the restore point has no folder {name} in this mailbox: `posthouse backup browse \
+             MAILBOX` lists them"
         );
         let many = format!(
-            "there are several {name}; give one of these paths, that of mail with ./ before it"
+            "several folders match {name}; specify one of these paths, prefixed with ./ for a \
+             mail folder"
         );
         unique(all.items.iter().filter(is_match).map(|folder| folder.path.clone()), none, many)
     }
@@ -263,9 +267,12 @@ async fn restore_items(session: &CliSession, arguments: RestoreArguments) -> Res
         print_report(session, &restore)?;
     }
     if arguments.preview && !session.json {
-        say!("`posthouse backup restores changes {id}` names each item; `… start {id}` does it.");
+        say!(
+            "`posthouse backup restores changes {id}` lists each item; `… start {id}` starts the \
+             restore."
+        );
     }
-    if arguments.preview || !(arguments.yes || confirm("Restore this?", session.json)?) {
+    if arguments.preview || !(arguments.yes || confirm("Start the restore?", session.json)?) {
         return Ok(());
     }
     start(session, id).await

@@ -26,24 +26,24 @@ const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The number of consecutive failed polls that are tolerated, because the node may be restarting.
 const MAX_POLL_FAILURES: u32 = 100;
 
-/// Backup plans: target, schedule and retention.
+/// Backup jobs: destination, schedule and retention.
 #[derive(Debug, Subcommand)]
 #[command(after_help = backup_target::TARGET_HELP)]
 pub enum PlanCommand {
-    /// List all plans and their status.
+    /// List all backup jobs and their status.
     List,
-    /// Create a plan. If the target already contains backups, give their passphrase.
+    /// Create a backup job. If the destination already contains backups, enter their passphrase.
     #[command(after_help = backup_target::TARGET_HELP)]
     Add {
-        /// A name for the plan.
+        /// A name for the backup job.
         name: String,
         #[command(flatten)]
         settings: PlanSettings,
     },
-    /// Change a plan. Settings that are not given remain unchanged.
+    /// Change a backup job. Settings that are not given remain unchanged.
     #[command(after_help = backup_target::TARGET_HELP)]
     Set {
-        /// Name of the plan.
+        /// Name of the backup job.
         name: String,
         #[command(flatten)]
         settings: PlanSettings,
@@ -51,12 +51,12 @@ pub enum PlanCommand {
         #[arg(long)]
         new_passphrase: bool,
     },
-    /// Remove a plan. Its backups remain at the target.
+    /// Remove a backup job. Its backups remain at the destination.
     Remove {
-        /// Name of the plan.
+        /// Name of the backup job.
         name: String,
     },
-    /// Take over a plan's backup target from the cluster that wrote to it before. Use this after
+    /// Take over a backup destination from the cluster that wrote to it before. Use this after
     /// restoring the cluster.
     TakeOver(PlanSelector),
 }
@@ -64,15 +64,15 @@ pub enum PlanCommand {
 /// Selects a backup plan.
 #[derive(Debug, Args)]
 pub struct PlanSelector {
-    /// Name of the plan. Can be omitted if there is only one.
+    /// Name of the backup job. Can be omitted if there is only one.
     plan: Option<String>,
 }
 
 /// The settings of a backup plan.
 #[derive(Debug, Args)]
 pub struct PlanSettings {
-    /// The backup target.
-    #[arg(long, value_name = "PLACE")]
+    /// The backup destination.
+    #[arg(long, value_name = "DESTINATION")]
     to: Option<String>,
     #[command(flatten)]
     secret: TargetSecret,
@@ -97,7 +97,7 @@ pub struct PlanSettings {
     /// Days between automatic restore tests; 0 disables them [default: 30].
     #[arg(long)]
     rehearsal_days: Option<u32>,
-    /// Whether the schedule is paused, so that the plan runs only on demand.
+    /// Whether the schedule is paused, so that the backup job runs only on demand.
     #[arg(long, value_name = "true|false")]
     paused: Option<bool>,
 }
@@ -113,7 +113,7 @@ impl PlanSettings {
             (Some(to), _) => backup_target::parse_target(to)?,
             (None, Some(before)) => before.location.clone(),
             (None, None) => {
-                bail!("say with --to where the backups go\n\n{}", backup_target::TARGET_HELP)
+                bail!("specify the backup destination with --to\n\n{}", backup_target::TARGET_HELP)
             }
         };
         let BackupSchedule { weekdays, time } =
@@ -150,10 +150,12 @@ impl PlanSettings {
 /// Returns the plan with this name or, if no name is given, the only plan.
 pub(crate) async fn find(session: &CliSession, name: Option<&str>) -> Result<PlanView> {
     let mut all = session.get_as::<BackupPlans>("backup-plans").await?.body.items;
-    ensure!(!all.is_empty(), "there is no plan: make one with `posthouse backup plan add`");
+    ensure!(!all.is_empty(), "no backup job exists: create one with `posthouse backup plan add`");
     let names = all.iter().map(|plan| plan.name.clone()).collect::<Vec<_>>().join(", ");
     all.retain(|plan| name.is_none_or(|name| plan.name.eq_ignore_ascii_case(name)));
-    all.pop().filter(|_| all.is_empty()).with_context(|| format!("name one of the plans: {names}"))
+    all.pop()
+        .filter(|_| all.is_empty())
+        .with_context(|| format!("specify one of these backup jobs: {names}"))
 }
 
 fn print_sanitized(text: &str) {
@@ -170,10 +172,13 @@ fn print_plan(plan: &PlanView) {
         plan.timetable.time,
         plan.zone
     );
-    say!("  next: {}", plan.next.map_or("paused".to_owned(), |next| format_utc(next.0)));
-    say!("  last good: {}", plan.last_good.as_ref().map_or("none".to_owned(), describe_point));
+    say!("  next run: {}", plan.next.map_or("paused".to_owned(), |next| format_utc(next.0)));
+    say!(
+        "  last successful backup: {}",
+        plan.last_good.as_ref().map_or("none".to_owned(), describe_point)
+    );
     if let Some(progress) = &plan.progress {
-        say!("  now: {}, {} of {} mailboxes", progress.step, progress.done, progress.mailboxes);
+        say!("  running: {}, {} of {} mailboxes", progress.step, progress.done, progress.mailboxes);
     }
     for problem in &plan.alerts {
         print_sanitized(&format!("  ! {}. {}", problem.message, problem.remedy));
@@ -182,7 +187,7 @@ fn print_plan(plan: &PlanView) {
 
 fn describe_point(point: &RestorePointInfo) -> String {
     let RestorePointInfo { at, mailboxes, messages, bytes, complete, .. } = point;
-    let lack = if *complete { "" } else { ", not complete" };
+    let lack = if *complete { "" } else { ", incomplete" };
     format!(
         "{}, {mailboxes} mailboxes with {messages} messages, {} MB{lack}",
         format_utc(at.0),
@@ -213,14 +218,16 @@ pub(super) async fn plan(session: &CliSession, command: PlanCommand) -> Result<(
         PlanCommand::Remove { name } => {
             let plan = find(session, Some(&name)).await?;
             session.delete(&format!("backup-plans/{}", plan.id)).await?;
-            let text = format!("The plan is removed. Its backups stay at {}.", plan.place);
+            let text = format!("The backup job was removed. Its backups remain at {}.", plan.place);
             return session.print_success(&text, &json!({ "id": plan.id }));
         }
         PlanCommand::TakeOver(which) => {
             let id = find(session, which.plan.as_deref()).await?.id;
             let plan = session.post(&format!("backup-plans/{id}/take-over"), &json!({})).await?;
-            return session
-                .print_success("This cluster writes there now, and begins with a backup.", &plan);
+            return session.print_success(
+                "This cluster has taken over the destination and is starting a backup.",
+                &plan,
+            );
         }
     };
     if session.json {
@@ -282,14 +289,14 @@ pub(super) async fn run_job(
         }
     }
     let is_new = (&plan.last, &plan.restore_test) != (&before.last, &before.restore_test);
-    ensure!(is_new, "it was stopped: somebody has paused the plan");
+    ensure!(is_new, "the run was cancelled because the backup job was paused");
     match job {
         BackupJob::Backup => {
-            print_backup_report(session, &plan.last.context("the node's answer makes no sense")?)
+            print_backup_report(session, &plan.last.context("the node's response has no report")?)
         }
         BackupJob::RestoreTest => print_restore_test_report(
             session,
-            &plan.restore_test.context("the node's answer makes no sense")?,
+            &plan.restore_test.context("the node's response has no report")?,
         ),
     }
 }
@@ -300,21 +307,21 @@ fn print_backup_report(session: &CliSession, run: &BackupReport) -> Result<()> {
     } else if let Some(point) = &run.point {
         say!("Restore point {}: {}", point.id, describe_point(point));
         let [read, sent, stored] = [run.read, run.sent, run.stored].map(|bytes| bytes / 1_000_000);
-        say!("{read} MB were read and {sent} MB sent; all points take {stored} MB.");
+        say!("{read} MB were read and {sent} MB sent; all restore points use {stored} MB.");
         run.damaged
             .iter()
             .for_each(|file| print_sanitized(&format!("was missing or damaged: {file}")));
-        run.missed.iter().for_each(|what| print_sanitized(&format!("not saved: {what}")));
-        run.untidy
-            .iter()
-            .for_each(|why| print_sanitized(&format!("old points were not removed: {why}")));
+        run.missed.iter().for_each(|what| print_sanitized(&format!("not backed up: {what}")));
+        run.untidy.iter().for_each(|why| {
+            print_sanitized(&format!("old restore points were not removed: {why}"))
+        });
     }
     if let Some(error) = &run.error {
-        bail!("no restore point was made: {error}");
+        bail!("no restore point was created: {error}");
     }
     ensure!(
         run.missed.is_empty(),
-        "the restore point lacks something: look at `posthouse cluster status`"
+        "the restore point is incomplete: see `posthouse cluster status`"
     );
     Ok(())
 }
@@ -324,16 +331,22 @@ fn print_restore_test_report(session: &CliSession, report: &RestoreTestReport) -
         session.print_object(&serde_json::to_value(report)?)?;
     } else if let Some(point) = &report.point {
         say!("Restore point {}: {}", point.id, describe_point(point));
-        say!("{} messages came back with their flags and hashes.", report.messages);
+        say!("{} messages were restored with matching flags and hashes.", report.messages);
         report
             .damaged
             .iter()
             .for_each(|file| print_sanitized(&format!("missing or damaged: {file}")));
-        report.differences.iter().for_each(|what| print_sanitized(&format!("not back: {what}")));
+        report
+            .differences
+            .iter()
+            .for_each(|what| print_sanitized(&format!("not restored: {what}")));
     }
     if let Some(error) = &report.error {
-        bail!("the rehearsal did not come to its end: {error}");
+        bail!("the restore test did not complete: {error}");
     }
-    ensure!(report.passed, "the rehearsal has failed: the next backup sends again what is damaged");
+    ensure!(
+        report.passed,
+        "the restore test failed: the next backup uploads the damaged data again"
+    );
     Ok(())
 }

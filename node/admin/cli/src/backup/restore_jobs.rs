@@ -20,19 +20,19 @@ const FOLDER_COLUMNS: &[TableColumn<PreviewLine>] = &[
     ("FOLDER", |line| json!(line.name)),
     ("ADD", |line| json!(line.counts.added)),
     ("CHANGE", |line| json!(line.counts.changed)),
-    ("TO THE BIN", |line| json!(line.counts.removed)),
+    ("DELETE", |line| json!(line.counts.removed)),
 ];
 const CHANGES: &[TableColumn<RestoreChangeView>] = &[
     ("", |change| json!(change.action)),
-    ("CAME", |change| json!(format_utc(change.item.received.0))),
+    ("RECEIVED", |change| json!(format_utc(change.item.received.0))),
     ("FROM", |change| json!(change.item.from)),
     ("SUBJECT", |change| json!(change.item.subject)),
 ];
 const RESTORES: &[TableColumn<RestoreView>] = &[
     ("ID", |restore| json!(restore.id)),
-    ("ASKED", |restore| json!(format_utc(restore.asked.0))),
+    ("REQUESTED", |restore| json!(format_utc(restore.asked.0))),
     ("STATE", |restore| json!(restore.state)),
-    ("WHAT", |restore| json!(restore.what)),
+    ("SCOPE", |restore| json!(restore.what)),
 ];
 
 /// Commands for restore jobs.
@@ -90,7 +90,10 @@ fn state_name(state: RestoreState) -> String {
 pub(super) async fn start(session: &CliSession, id: Uuid) -> Result<()> {
     session.post(&format!("restores/{id}/start"), &json!({})).await?;
     if !session.json {
-        say!("It goes on without this command; `posthouse backup restores cancel {id}` stops it.");
+        say!(
+            "The restore continues if this command is interrupted; `posthouse backup restores \
+             cancel {id}` cancels it."
+        );
     }
     print_result(session, &wait_until_idle(session, id).await?)
 }
@@ -98,7 +101,7 @@ pub(super) async fn start(session: &CliSession, id: Uuid) -> Result<()> {
 pub(super) fn print_result(session: &CliSession, restore: &ApiResponse<RestoreView>) -> Result<()> {
     print_report(session, restore)?;
     if restore.state != RestoreState::Done {
-        bail!("the restore is {}: not everything is back", state_name(restore.state));
+        bail!("the restore did not complete (state: {})", state_name(restore.state));
     }
     Ok(())
 }
@@ -129,7 +132,7 @@ pub(super) async fn wait_until_idle(
 fn progress_line(report: &RestoreReport) -> String {
     let RestoreReport { done, mailboxes, counts, waiting, .. } = report;
     match waiting {
-        Some(reason) => format!("… it waits: {}", sanitized(reason)),
+        Some(reason) => format!("… waiting: {}", sanitized(reason)),
         None => format!("… {done} of {mailboxes} mailboxes, {} items", counts.added),
     }
 }
@@ -151,18 +154,19 @@ pub(super) fn print_report(session: &CliSession, restore: &ApiResponse<RestoreVi
     let RestoreCounts { added, changed, removed, same, bytes, .. } = report.counts;
     let size = bytes / 1_000_000;
     let lead = match (&restore.report, restore.state) {
-        (None, _) => "It would be",
+        (None, _) => "Preview",
         (Some(_), RestoreState::Running) => "So far",
-        (Some(_), _) => "In all",
+        (Some(_), _) => "Total",
     };
     say!(
-        "{lead}: {added} added ({size} MB), {changed} changed, {removed} to the bin, {same} left as they are."
+        "{lead}: {added} added ({size} MB), {changed} changed, {removed} moved to recoverable \
+         items, {same} unchanged."
     );
     for problem in report.problems.iter().chain(&report.waiting).chain(&report.error) {
         say!("! {}", sanitized(problem));
     }
     if report.more_problems > 0 {
-        say!("! and {} more: the log of warnings has them", report.more_problems);
+        say!("! and {} more: see the warnings in the log", report.more_problems);
     }
     Ok(())
 }
@@ -170,7 +174,9 @@ pub(super) fn print_report(session: &CliSession, restore: &ApiResponse<RestoreVi
 async fn print_changes(session: &CliSession, id: Uuid) -> Result<()> {
     let preview = fetch(session, id).await?.body.preview.unwrap_or_default();
     if preview.more_lines > 0 {
-        eprintln!("More folders change than are listed: ask for the preview of a smaller part.");
+        eprintln!(
+            "Not all changed folders are listed. Preview a smaller selection to see the others."
+        );
     }
     let mut all = Vec::new();
     for line in &preview.lines {

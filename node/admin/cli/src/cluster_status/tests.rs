@@ -75,16 +75,16 @@ fn status_shows_leaders_lag_and_connectivity() {
     let text = lines(&two_nodes()).join("\n");
     for wanted in [
         "Cluster example.test, seen from node 1 (n1.example.test)",
-        "Directory: led by node 1, voters 1, without vote 2, a majority answers, level 2",
-        "Settings: can be changed",
+        "Configuration database: led by node 1, voters 1, learners 2, quorum OK, level 2",
+        "Settings: writable",
         "89 days",
         "-3 ms",
         "5.0 GiB",
         "2 h",
-        "1, 2 [no vote, 40 %, 12 behind, 3 bodies missing] (2 wanted)",
+        "1, 2 [learner, 40 %, 12 behind, 3 bodies missing] (target: 2)",
         "1.5 KiB",
         "0.4 ms",
-        "CUT",
+        "DOWN",
         "1 (n1.example.test): nothing is lost",
         "store 2 gets a replica (one is missing)",
     ] {
@@ -105,15 +105,15 @@ fn status_highlights_unreachable_and_removed_nodes() {
     let text = lines(&status).join("\n");
     for wanted in [
         "without a leader",
-        "NO MAJORITY ANSWERS",
+        "NO QUORUM",
         "Settings: READ-ONLY: this node reaches no majority",
-        "NOT REACHED",
+        "UNREACHABLE",
         "removed",
         "! evil \u{fffd}[2J",
     ] {
         assert!(text.contains(wanted), "{wanted} is missing in:\n{text}");
     }
-    assert!(!text.contains("Round trips"), "one node has nobody to reach");
+    assert!(!text.contains("Round-trip times"), "one node has nobody to reach");
 }
 
 #[test]
@@ -134,8 +134,8 @@ fn status_without_leader_shows_last_change_of_each_replica() {
     store.replicas[1] = copy;
     let text = lines(&status).join("\n");
     for wanted in [
-        "4, has all until 2023-11-14T22:13:20Z",
-        "1 [not reached], 2 [no vote, has all until 2023-11-14T22:14:20Z]",
+        "4, current as of 2023-11-14T22:13:20Z",
+        "1 [unreachable], 2 [learner, current as of 2023-11-14T22:14:20Z]",
     ] {
         assert!(text.contains(wanted), "{wanted} is missing in:\n{text}");
     }

@@ -21,19 +21,19 @@ use crate::{
 
 const USER_COLUMNS: &[TableColumn<MigrationUserView>] = &[
     ("USER", |user| json!(user.address)),
-    ("NAME THERE", |user| json!(user.person.login)),
+    ("SOURCE NAME", |user| json!(user.person.login)),
     ("STAGE", |user| json!(user.person.stage)),
     ("RUN", |user| json!(user.person.progress.job)),
     ("STATE", |user| json!(user.person.progress.activity)),
     ("MESSAGES", |user| json!(user.person.progress.found.messages)),
     ("NEW", |user| json!(user.person.progress.new.messages)),
-    ("BROUGHT", |user| json!(user.person.progress.imported.messages)),
+    ("IMPORTED", |user| json!(user.person.progress.imported.messages)),
     ("OBJECTS", |user| json!(user.person.progress.found.objects)),
     ("PROBLEMS", |user| json!(user.person.progress.problems)),
 ];
 const FOLDERS: &[TableColumn<MigrationFolder>] = &[
-    ("FOLDER THERE", |folder| json!(folder.there)),
-    ("HERE", |folder| json!(folder.here)),
+    ("SOURCE FOLDER", |folder| json!(folder.there)),
+    ("LOCAL FOLDER", |folder| json!(folder.here)),
     ("MESSAGES", |folder| json!(folder.found.messages)),
     ("NEW", |folder| json!(folder.new.messages)),
     ("OBJECTS", |folder| json!(folder.found.objects)),
@@ -64,14 +64,14 @@ pub(super) fn print(session: &CliSession, list: &MigrationUserList) -> Result<()
         }
     }
     if sum(users, |progress| progress.problems) > 0 {
-        say!("`posthouse migration report MOVE USER` says what did not come, and why.");
+        say!("`posthouse migration report MIGRATION USER` shows what was not migrated, and why.");
     }
     if users.iter().any(|user| is_switched(user) && user.person.progress.problems != 0) {
-        say!("For who is switched, only `posthouse migration run` tries that again.");
+        say!("After a user's cutover, only `posthouse migration run` retries these items.");
     }
     if users.iter().any(|user| user.person.progress.seconds.is_some()) {
         let minutes = sum(users, |progress| progress.seconds.unwrap_or(0)).div_ceil(60);
-        say!("One after the other, fetching what is new would take about {minutes} min.");
+        say!("Copying the new items, one user at a time, would take about {minutes} min.");
     }
     Ok(())
 }
@@ -86,7 +86,8 @@ pub(super) async fn unswitched_users_warning(session: &CliSession, path: &str) -
     Ok(match users.iter().filter(|user| !is_switched(user)).count() {
         0 => String::new(),
         count => format!(
-            " {count} of its people have not had their last run: a new move brings what they have got there meanwhile."
+            " {count} of its users have not had their final run: create a new migration to copy \
+             the items that they have since received on the source server."
         ),
     })
 }
@@ -140,12 +141,12 @@ pub(super) async fn wait_for_runs(
         let done = sum(&people, |progress| progress.done.messages);
         let new = sum(&people, |progress| progress.new.messages);
         let line = format!(
-            "{} of {} people, {done} of {new} messages so far",
+            "{} of {} users, {done} of {new} messages so far",
             people.len() - busy,
             people.len()
         );
         if is_terminal {
-            eprint!("\r{line} (Ctrl-C ends only the waiting) ");
+            eprint!("\r{line} (Ctrl-C does not stop the run) ");
         } else if last_printed.elapsed() > PROGRESS_LINE_INTERVAL {
             eprintln!("{line}");
             last_printed = Instant::now();
@@ -160,7 +161,7 @@ pub(super) async fn wait_for_runs(
     let (failed, total) = (people.iter().filter(|user| !is_done(user)).count(), people.len());
     print(session, &MigrationUserList { items: people })?;
     if failed > 0 {
-        bail!("the run did not come to its end for {failed} of {total} people");
+        bail!("the run did not complete for {failed} of {total} users");
     }
     Ok(())
 }

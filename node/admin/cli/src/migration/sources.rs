@@ -50,7 +50,7 @@ pub struct MigrationSources {
     dav_administrator: Option<String>,
     /// A storage location with mbox, Maildir, .eml, .pst, .ics and .vcf files, or a Kerio Connect
     /// store.
-    #[arg(long, value_name = "PLACE", long_help = backup_target::TARGET_HELP)]
+    #[arg(long, value_name = "LOCATION", long_help = backup_target::TARGET_HELP)]
     files: Option<String>,
     #[command(flatten)]
     secret: TargetSecret,
@@ -88,7 +88,9 @@ impl MigrationSources {
     /// Returns the sources and their passwords. Prompts for the passwords.
     pub(super) fn read(&self) -> Result<SourcesWithPasswords> {
         if self.fingerprint.is_some() && self.imap.is_none() && self.dav.is_empty() {
-            bail!("--fingerprint needs its server: give --imap or --dav and their options too");
+            bail!(
+                "--fingerprint requires a server: also specify --imap or --dav with their options"
+            );
         }
         let password_of = |user: Option<&str>| {
             user.map(|user| password(user, self.password_stdin).map(Zeroizing::new)).transpose()
