@@ -2,6 +2,7 @@
 //! admin API of a running node are in `posthouse-cli`.
 
 mod backup;
+mod help;
 mod manual;
 mod ports;
 mod setup;
@@ -9,7 +10,7 @@ mod setup;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use posthouse_appliance::ApplianceCommand;
 use posthouse_cli::{ApiCommand, CliSession, ClusterUpdateCommand, say};
 
@@ -37,6 +38,12 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
+    /// Parses the command line of this process.
+    pub(crate) fn from_command_line() -> Result<Self, clap::Error> {
+        let matches = help::with_grouped_commands(Self::command()).try_get_matches()?;
+        Self::from_arg_matches(&matches)
+    }
+
     /// Returns the data directory of the node.
     pub(crate) fn data(&self) -> &Path {
         &self.data
@@ -118,8 +125,6 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
 
     #[test]

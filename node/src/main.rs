@@ -22,10 +22,8 @@ mod web_ui;
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
 fn main() -> ExitCode {
-    let arguments = cli::Arguments::parse();
+    let arguments = cli::Arguments::from_command_line().unwrap_or_else(|error| error.exit());
     posthouse_auth::set_krb5_config_path(&posthouse_datadir::auth_folder(arguments.data()));
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
