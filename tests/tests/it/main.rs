@@ -18,6 +18,7 @@ mod browser;
 mod calendars;
 mod certificate_orders;
 mod certificates;
+mod cli;
 mod cluster;
 mod conversations;
 mod crate_directions;

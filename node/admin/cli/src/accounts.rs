@@ -6,7 +6,7 @@ use clap::Args;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, lookup::to_writable};
+use super::{CliSession, lookup::to_writable, units::parse_value};
 
 /// The objects and fields to change.
 #[derive(Debug, Args)]
@@ -14,7 +14,8 @@ pub struct SetArguments {
     /// Name or address.
     name: String,
     /// Additional names to change in the same way, followed by fields as `name=value`. Field names
-    /// are those of `show --json`. A value that is valid JSON is parsed as JSON.
+    /// are those of `show --json`. A value that is valid JSON is parsed as JSON. Sizes and
+    /// durations accept units, such as 5GB or 30d; 1 GB is 1024 MB.
     #[arg(required = true, value_name = "FIELD=VALUE")]
     fields: Vec<String>,
 }
@@ -55,8 +56,7 @@ fn parse_field(field: &str) -> Result<(String, Value)> {
     let (name, value) = field
         .split_once('=')
         .with_context(|| format!("{field:?} is not of the form name=value"))?;
-    let value = serde_json::from_str(value).unwrap_or_else(|_| json!(value));
-    Ok((name.to_owned(), value))
+    Ok((name.to_owned(), parse_value(name, value)?))
 }
 
 /// Sets a field by its dotted path, such as `person.phone`. Fails if the parent object does not

@@ -8,7 +8,7 @@ use hyper::Method;
 use posthouse_api_types::{AppearanceForm, AppearanceLink};
 use serde_json::Value;
 
-use super::CliSession;
+use super::{CliSession, units};
 
 #[derive(Debug, Args)]
 pub struct AppearanceScope {
@@ -54,16 +54,16 @@ pub struct AppearanceFields {
     #[arg(long)]
     offline: Option<bool>,
     /// Maximum size of an attachment in webmail.
-    #[arg(long)]
+    #[arg(long, value_parser = units::parse_megabytes)]
     max_attachment_mb: Option<u32>,
     /// Default signature for users who have none.
     #[arg(long)]
     signature: Option<String>,
     /// Maximum session lifetime. Applies only if it is shorter than the global setting.
-    #[arg(long)]
+    #[arg(long, value_parser = units::parse_hours)]
     session_hours: Option<u32>,
     /// Idle timeout of a session. Applies only if it is shorter than the global setting.
-    #[arg(long)]
+    #[arg(long, value_parser = units::parse_minutes)]
     idle_minutes: Option<u32>,
     /// Unset this field, named as in the output of `show`. Can be repeated.
     #[arg(long, value_name = "FIELD")]

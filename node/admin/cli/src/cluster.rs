@@ -6,7 +6,9 @@ use posthouse_api_types::ClusterOrder;
 use posthouse_net::percent;
 use serde_json::Value;
 
-use super::{CliSession, cluster_invites, cluster_operation::ConfirmOptions, cluster_status};
+use super::{
+    CliSession, cluster_invites, cluster_operation::ConfirmOptions, cluster_status, units,
+};
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
@@ -21,15 +23,15 @@ Examples:
 Examples:
   posthouse cluster invite                            for any node, valid for cluster.invite_minutes
   posthouse cluster invite --host n2.example.test     only for a node with this host name
-  posthouse cluster invite --minutes 1440             valid for one day
+  posthouse cluster invite --minutes 1d               valid for one day
 Then, on the new node:
   posthouse join CODE --host n2.example.test --site berlin")]
     Invite {
         /// Allow only a node with this host name to use the code.
         #[arg(long, default_value = "")]
         host: String,
-        /// Validity period in minutes, up to seven days.
-        #[arg(long)]
+        /// Validity period in minutes, or with a unit such as 2h; up to seven days.
+        #[arg(long, value_parser = units::parse_minutes)]
         minutes: Option<u32>,
     },
     /// List invites and their state.

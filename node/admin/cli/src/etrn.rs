@@ -9,6 +9,7 @@ use super::{
     CliSession,
     output::TableColumn,
     relay::{SmtpServerArguments, print_transcript},
+    units,
 };
 
 const COLUMNS: &[TableColumn<EtrnServerView>] = &[
@@ -27,8 +28,8 @@ pub struct EtrnPollArguments {
     /// A domain to request mail for. Defaults to all domains of this cluster.
     #[arg(long = "domain")]
     domains: Vec<String>,
-    /// Polling interval in minutes.
-    #[arg(long, default_value_t = EtrnServerInput::default_interval())]
+    /// Polling interval in minutes, or with a unit such as 2h.
+    #[arg(long, default_value_t = EtrnServerInput::default_interval(), value_parser = units::parse_minutes)]
     every: u32,
     /// Poll only during this schedule, named as in `posthouse schedule list`.
     #[arg(long, default_value = "")]

@@ -71,6 +71,7 @@ mod status;
 mod stores;
 mod templates;
 mod time;
+mod units;
 mod updates;
 mod user_import;
 mod user_removal;

@@ -13,6 +13,7 @@ use super::{
     client::ApiResponse,
     format_utc,
     output::{TableColumn, sanitized},
+    units,
 };
 
 const FOLDERS: &[TableColumn<ExpiryPreviewFolder>] = &[
@@ -41,10 +42,9 @@ fn days(text: &str) -> Result<RetentionDays, String> {
     match text {
         "inherit" => Ok(RetentionDays(None)),
         "off" => Ok(RetentionDays(Some(0))),
-        _ => text
-            .parse()
+        _ => units::parse_days(text)
             .map(|days| RetentionDays(Some(days)))
-            .map_err(|_| "expected a number of days, `off` or `inherit`".to_owned()),
+            .map_err(|error| format!("{error}, `off` or `inherit`")),
     }
 }
 

@@ -6,7 +6,7 @@ use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn};
+use super::{CliSession, output::TableColumn, units::parse_value};
 
 const SETTINGS: &[TableColumn<SettingView>] = &[
     ("SETTING", |setting| json!(setting.name)),
@@ -23,7 +23,7 @@ pub enum SettingCommand {
     Set {
         /// Name of the setting.
         name: String,
-        /// The new value.
+        /// The new value. Sizes and durations accept units, such as 500MB or 2h; 1 MB is 1024 KB.
         value: String,
     },
     /// Reset a setting to its default.
@@ -41,7 +41,7 @@ pub(super) async fn setting(session: &CliSession, command: SettingCommand) -> Re
             session.print_rows(&settings.json, &settings.body, None, SETTINGS)
         }
         SettingCommand::Set { name, value } => {
-            let value = serde_json::from_str(&value).unwrap_or_else(|_| json!(value));
+            let value = parse_value(&name, &value)?;
             let input = SettingInput { value };
             session.put(&path(&name), &input).await?;
             session.print_success(&format!("{name} was set to {}.", input.value), &Value::Null)

@@ -16,6 +16,7 @@ use super::{
     output::TableColumn,
     passwords::{PasswordSource, read_password, report_password},
     templates::require_template_id,
+    units,
     user_import::{self, ExportArguments, ImportArguments},
     user_removal::{self, RemoveUser},
 };
@@ -40,7 +41,7 @@ pub enum UserCommand {
         list: ListArguments,
         /// Show only users who have existed for this many days and have not signed in during that
         /// time.
-        #[arg(long)]
+        #[arg(long, value_parser = units::parse_days)]
         idle_days: Option<u32>,
     },
     /// Show the details of a user.
@@ -72,7 +73,7 @@ Examples:
     /// Change fields of one or more users: `person.phone=+49-30-1234 own_domain_only=true`.
     #[command(
         visible_alias = "edit",
-        after_help = "Examples:\n  posthouse user set anna display_name='Anna Berg'\n  posthouse user set anna ben eva quota_bytes=1000000000 person.department=Sales"
+        after_help = "Examples:\n  posthouse user set anna display_name='Anna Berg'\n  posthouse user set anna ben eva quota_bytes=5GB person.department=Sales"
     )]
     Set(SetArguments),
     /// Set a local user's password.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::DIRECTIONS;
-use crate::{CliSession, client::ApiResponse, output::TableColumn};
+use crate::{CliSession, client::ApiResponse, output::TableColumn, units};
 
 const PATH: &str = "archive/rules";
 
@@ -74,10 +74,10 @@ pub(super) async fn set_retention(
     address: Option<String>,
     direction: Option<String>,
 ) -> Result<()> {
-    let days = match (period, period.parse()) {
+    let days = match (period, units::parse_days(period)) {
         ("none" | "forever", _) => None,
         (_, Ok(days)) => Some(days),
-        _ => bail!("the retention period must be a number of days, `forever` or `none`"),
+        (_, Err(error)) => bail!("invalid retention period: {error}, `forever` or `none`"),
     };
     let new = ArchiveRetention {
         domain: domain.map(|domain| domain.to_lowercase()),

@@ -18,6 +18,7 @@ use crate::{
     backup_target::{self, TargetSecret},
     format_utc,
     output::sanitized,
+    units,
 };
 
 const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
@@ -86,7 +87,7 @@ pub struct PlanSettings {
     #[arg(long, value_delimiter = ',', value_parser = WEEKDAYS)]
     on: Vec<String>,
     /// Keep all restore points for this many days [default: 14].
-    #[arg(long)]
+    #[arg(long, value_parser = units::parse_days)]
     keep_days: Option<u32>,
     /// Keep the last restore point of each week for this many weeks [default: 8].
     #[arg(long)]
@@ -95,7 +96,7 @@ pub struct PlanSettings {
     #[arg(long)]
     keep_months: Option<u32>,
     /// Days between automatic restore tests; 0 disables them [default: 30].
-    #[arg(long)]
+    #[arg(long, value_parser = units::parse_days)]
     rehearsal_days: Option<u32>,
     /// Whether the schedule is paused, so that the backup job runs only on demand.
     #[arg(long, value_name = "true|false")]

@@ -1,0 +1,198 @@
+//! Parses sizes and durations with units, such as `5GB` and `2h`.
+//!
+//! As in the admin console, sizes are binary: 1 KB is 1,024 bytes.
+
+use anyhow::{Result, anyhow};
+use serde_json::{Value, json};
+
+/// The lower-case spellings of each suffix, and its value in bytes or seconds.
+type Suffixes = &'static [(&'static [&'static str], u64)];
+
+const SIZES: Suffixes = &[
+    (&["b", "byte", "bytes"], 1),
+    (&["k", "kb", "kib"], 1 << 10),
+    (&["m", "mb", "mib"], 1 << 20),
+    (&["g", "gb", "gib"], 1 << 30),
+    (&["t", "tb", "tib"], 1 << 40),
+];
+
+const DURATIONS: Suffixes = &[
+    (&["s", "sec", "second", "seconds"], 1),
+    (&["m", "min", "minute", "minutes"], 60),
+    (&["h", "hour", "hours"], 3_600),
+    (&["d", "day", "days"], 86_400),
+    (&["w", "week", "weeks"], 7 * 86_400),
+];
+
+/// The unit in which a field, setting or option is stored.
+#[derive(Clone, Copy)]
+struct Unit {
+    name: &'static str,
+    suffixes: Suffixes,
+    /// The value of the unit in bytes or seconds.
+    scale: u64,
+    /// The largest value. The API uses 64 bits for sizes and, in most fields, 32 for durations.
+    max: u64,
+    example: &'static str,
+}
+
+const BYTES: Unit =
+    Unit { name: "bytes", suffixes: SIZES, scale: 1, max: u64::MAX, example: "500MB or 5GB" };
+const BYTES_PER_SECOND: Unit = Unit { name: "bytes per second", example: "20MB/s", ..BYTES };
+const MEGABYTES: Unit = Unit { name: "megabytes", scale: 1 << 20, max: u32::MAX as u64, ..BYTES };
+const SECONDS: Unit = Unit {
+    name: "seconds",
+    suffixes: DURATIONS,
+    scale: 1,
+    max: u32::MAX as u64,
+    example: "90s or 2h",
+};
+const MINUTES: Unit = Unit { name: "minutes", scale: 60, example: "15m or 2h", ..SECONDS };
+const HOURS: Unit = Unit { name: "hours", scale: 3_600, example: "12h or 2d", ..SECONDS };
+const DAYS: Unit = Unit { name: "days", scale: 86_400, example: "30d or 8w", ..SECONDS };
+
+impl Unit {
+    /// Returns the unit that the name of a field or setting ends with.
+    fn of(name: &str) -> Option<Self> {
+        let words = name.replace(['.', '_'], " ");
+        let units = [BYTES, BYTES_PER_SECOND, SECONDS, MINUTES, HOURS, DAYS];
+        units.into_iter().find(|unit| words.ends_with(&format!(" {}", unit.name)))
+    }
+
+    /// Converts `text` to this unit. A number without a suffix is already in this unit.
+    fn parse(self, text: &str) -> Result<u64, String> {
+        let Self { name, example, .. } = self;
+        let error = |reason: &str| {
+            format!("{text:?} {reason}; enter a number of {name}, or a value such as {example}")
+        };
+        let invalid = || error("is not a number with a valid unit");
+        let too_large = || error("is too large");
+
+        let lower = text.trim().to_ascii_lowercase();
+        let is_rate = name == BYTES_PER_SECOND.name;
+        let amount = lower.strip_suffix("/s").filter(|_| is_rate).unwrap_or(lower.as_str());
+        let number = amount.trim_end_matches(|c: char| c.is_ascii_alphabetic());
+        let suffix = amount.strip_prefix(number).unwrap_or_default();
+        let factor = match self.suffixes.iter().find(|(names, _)| names.contains(&suffix)) {
+            Some((_, factor)) => *factor,
+            None if suffix.is_empty() => self.scale,
+            None => return Err(invalid()),
+        };
+
+        // Integer arithmetic keeps decimal fractions, such as 1.5GB, exact.
+        let number = number.trim_end();
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let digits = format!("{whole}{fraction}");
+        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+            return Err(invalid());
+        }
+        let dividend = digits.parse::<u128>().ok();
+        let dividend = dividend.and_then(|digits| digits.checked_mul(u128::from(factor)));
+        let dividend = dividend.ok_or_else(too_large)?;
+        let divisor =
+            fraction.bytes().try_fold(u128::from(self.scale), |divisor, _| divisor.checked_mul(10));
+        let Some(divisor) = divisor.filter(|divisor| dividend.is_multiple_of(*divisor)) else {
+            return Err(error(&format!("is not a whole number of {name}")));
+        };
+        let value = u64::try_from(dividend / divisor).ok();
+        value.filter(|value| *value <= self.max).ok_or_else(too_large)
+    }
+
+    /// Parses the value of an option. The unit's maximum must fit in 32 bits.
+    fn parse_u32(self, text: &str) -> Result<u32, String> {
+        u32::try_from(self.parse(text)?).map_err(|error| error.to_string())
+    }
+}
+
+/// Parses the value of the field or setting `name`. If the name ends with a unit, the value is
+/// `null` or is converted to that unit. Any other value is JSON or, failing that, a string.
+pub(super) fn parse_value(name: &str, text: &str) -> Result<Value> {
+    match Unit::of(name) {
+        Some(unit) if text.trim() != "null" => {
+            let value = unit.parse(text);
+            value.map(Value::from).map_err(|error| anyhow!("invalid value for {name}: {error}"))
+        }
+        _ => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
+    }
+}
+
+pub(super) fn parse_megabytes(text: &str) -> Result<u32, String> {
+    MEGABYTES.parse_u32(text)
+}
+
+pub(super) fn parse_minutes(text: &str) -> Result<u32, String> {
+    MINUTES.parse_u32(text)
+}
+
+pub(super) fn parse_hours(text: &str) -> Result<u32, String> {
+    HOURS.parse_u32(text)
+}
+
+pub(super) fn parse_days(text: &str) -> Result<u32, String> {
+    DAYS.parse_u32(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_converted_to_the_unit_in_the_name() {
+        for (name, text, expected) in [
+            ("quota_bytes", "1000", 1000_u64),
+            ("quota_bytes", "5GB", 5 << 30),
+            ("quota_bytes", "1.5 GiB", 3 << 29),
+            ("quota_bytes", "18446744073709551615", u64::MAX),
+            ("smtp.max_message_bytes", "500mb", 500 << 20),
+            ("cluster.move_bytes_per_second", "20MB/s", 20 << 20),
+            ("cluster.move_bytes_per_second", "20MB", 20 << 20),
+            ("auth.lockout.seconds", "2h", 7200),
+            ("every_minutes", "120s", 2),
+            ("queue.lifetime_hours", "5", 5),
+            ("queue.lifetime_hours", "0.5d", 12),
+            ("window_days", "8w", 56),
+            ("window_days", "0d", 0),
+        ] {
+            assert_eq!(parse_value(name, text).unwrap(), json!(expected), "{name}={text}");
+        }
+    }
+
+    #[test]
+    fn other_values_are_json_or_strings() {
+        assert_eq!(parse_value("quota_bytes", "null").unwrap(), Value::Null);
+        assert_eq!(parse_value("description", "5GB").unwrap(), json!("5GB"));
+        assert_eq!(parse_value("holidays", "2d").unwrap(), json!("2d"));
+        assert_eq!(parse_value("published", "false").unwrap(), json!(false));
+    }
+
+    #[test]
+    fn errors_name_the_field_and_an_example() {
+        for (name, text, reason) in [
+            ("quota_bytes", "", "not a number"),
+            ("quota_bytes", "lots", "not a number"),
+            ("quota_bytes", "GB", "not a number"),
+            ("quota_bytes", "-1", "not a number"),
+            ("quota_bytes", "1.2.3", "not a number"),
+            ("quota_bytes", "5\u{20ac}", "not a number"),
+            ("quota_bytes", "2h", "not a number"),
+            ("quota_bytes", "2MB/s", "not a number"),
+            ("quota_bytes", "0.1KB", "not a whole number of bytes"),
+            ("quota_bytes", "16777216TB", "too large"),
+            ("quota_bytes", "9999999999999999999999999999999999999999", "too large"),
+            ("window_days", "36h", "not a whole number of days"),
+            ("window_days", "4294967296", "too large"),
+        ] {
+            let error = parse_value(name, text).unwrap_err().to_string();
+            assert!([name, reason, "such as"].iter().all(|part| error.contains(part)), "{error}");
+        }
+    }
+
+    #[test]
+    fn options_accept_plain_numbers_and_units() {
+        assert_eq!(parse_megabytes("25"), Ok(25));
+        assert_eq!(parse_megabytes("1GB"), Ok(1024));
+        assert_eq!(parse_minutes("1d"), Ok(1440));
+        assert_eq!(parse_hours("2d"), Ok(48));
+        assert_eq!(parse_days("48h"), Ok(2));
+    }
+}
