@@ -3,7 +3,7 @@
 use anyhow::Result;
 use serde_json::Value;
 
-use super::CliSession;
+use super::{CliSession, time::format_utc};
 
 /// A table column: its heading and a function that selects its value, such as
 /// `|user| json!(user.name)`.
@@ -11,6 +11,32 @@ pub(super) type TableColumn<T> = (&'static str, fn(&T) -> Value);
 
 /// The maximum width of a cell in characters. Longer values are truncated.
 const MAX_CELL_WIDTH: usize = 60;
+
+/// The names that the API uses for times in milliseconds since the Unix epoch.
+const TIME_FIELDS: &[&str] = &[
+    "at",
+    "began",
+    "changed",
+    "created",
+    "ended",
+    "ends",
+    "expires",
+    "joined",
+    "last_sign_on",
+    "last_used",
+    "next",
+    "not_after",
+    "now",
+    "password_changed",
+    "password_set",
+    "registered",
+    "removed",
+    "since",
+    "started",
+];
+
+/// A time in 1973. Smaller values are counts, because names such as `changed` are used for both.
+const MIN_TIMESTAMP: u64 = 100_000_000_000;
 
 impl CliSession {
     /// Prints `rows` as a table or, with `--json`, the `response` that they came from. `total` is
@@ -43,7 +69,9 @@ impl CliSession {
         if self.json {
             return print_json(value);
         }
-        print_fields(value, 0);
+        for line in field_lines(value, 0) {
+            say!("{line}");
+        }
         Ok(())
     }
 
@@ -84,34 +112,44 @@ pub(super) fn table(rows: &[Vec<String>]) -> Vec<String> {
     rows.iter().map(line).collect()
 }
 
-fn print_fields(value: &Value, indent: usize) {
-    let Some(fields) = value.as_object() else {
-        say!("{:indent$}{}", "", text(value));
-        return;
+/// Renders an object, or a list of objects, with one field per line. Empty fields are omitted.
+pub(super) fn field_lines(value: &Value, indent: usize) -> Vec<String> {
+    let margin = " ".repeat(indent);
+    let fields = match value {
+        Value::Object(fields) => fields,
+        Value::Array(items) if items.is_empty() => return vec![format!("{margin}(none)")],
+        Value::Array(items) if items.iter().any(Value::is_object) => {
+            let item_lines =
+                |item: &Value| field_lines(item, indent).into_iter().chain([String::new()]);
+            return items.iter().flat_map(item_lines).collect();
+        }
+        _ => return vec![format!("{margin}{}", text(value))],
     };
+    let mut lines = Vec::new();
     for (name, field) in fields {
         match field {
             Value::Null => {}
             Value::String(text) if text.is_empty() => {}
             Value::Array(items) if items.is_empty() => {}
             Value::Array(items) if items.iter().all(|item| !item.is_object()) => {
-                let items: Vec<_> = items.iter().map(text).collect();
-                say!("{:indent$}{name}: {}", "", items.join(", "));
+                lines.push(format!("{margin}{name}: {}", text(field)));
             }
-            Value::Array(items) => {
-                say!("{:indent$}{name}:", "");
-                for item in items {
-                    print_fields(item, indent + 2);
-                    say!("");
-                }
+            Value::Array(_) | Value::Object(_) => {
+                lines.push(format!("{margin}{name}:"));
+                lines.extend(field_lines(field, indent + 2));
             }
-            Value::Object(_) => {
-                say!("{:indent$}{name}:", "");
-                print_fields(field, indent + 2);
+            _ => {
+                let shown = timestamp(name, field).map_or_else(|| text(field), format_utc);
+                lines.push(format!("{margin}{name}: {shown}"));
             }
-            _ => say!("{:indent$}{name}: {}", "", text(field)),
         }
     }
+    lines
+}
+
+/// Returns the value of a field if it is a time in milliseconds since the Unix epoch.
+fn timestamp(name: &str, value: &Value) -> Option<u64> {
+    value.as_u64().filter(|value| *value >= MIN_TIMESTAMP && TIME_FIELDS.contains(&name))
 }
 
 /// Formats a value for a table cell.
@@ -149,6 +187,8 @@ pub fn sanitize_char(character: char) -> char {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -161,5 +201,21 @@ mod tests {
         assert_eq!(truncated(&Value::from("x".repeat(100))).chars().count(), MAX_CELL_WIDTH);
         assert_eq!(truncated(&Value::from(["y", "z"])), "y, z");
         assert_eq!(truncated(&Value::Null), "");
+    }
+
+    #[test]
+    fn times_are_formatted_at_every_level() {
+        let at = 1_700_000_000_000_u64;
+        let list = json!([{ "created": at, "orders": { "next": at } }]);
+        assert_eq!(
+            field_lines(&list, 0),
+            ["created: 2023-11-14T22:13:20Z", "orders:", "  next: 2023-11-14T22:13:20Z", ""]
+        );
+    }
+
+    #[test]
+    fn counts_and_sizes_are_not_formatted_as_times() {
+        let object = json!({ "changed": 3, "quota_bytes": 1_700_000_000_000_u64 });
+        assert_eq!(field_lines(&object, 0), ["changed: 3", "quota_bytes: 1700000000000"]);
     }
 }
