@@ -2,6 +2,7 @@
 //! admin API of a running node are in `posthouse-cli`.
 
 mod backup;
+pub(crate) mod errors;
 mod help;
 mod manual;
 mod ports;
@@ -30,7 +31,8 @@ pub(crate) struct Arguments {
     /// Data directory of the node.
     #[arg(long, global = true, env = "POSTHOUSE_DATA", default_value = "/var/lib/posthouse")]
     data: PathBuf,
-    /// Print the JSON response of the API instead of a table.
+    /// Print the JSON response of the API instead of a table, and errors as a JSON object on
+    /// standard error.
     #[arg(long, global = true)]
     json: bool,
     #[command(subcommand)]
@@ -47,6 +49,11 @@ impl Arguments {
     /// Returns the data directory of the node.
     pub(crate) fn data(&self) -> &Path {
         &self.data
+    }
+
+    /// Returns whether `--json` was given.
+    pub(crate) fn json(&self) -> bool {
+        self.json
     }
 }
 

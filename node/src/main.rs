@@ -22,21 +22,20 @@ mod web_ui;
 
 use std::process::ExitCode;
 
+use anyhow::Context;
+
 fn main() -> ExitCode {
-    let arguments = cli::Arguments::from_command_line().unwrap_or_else(|error| error.exit());
+    let arguments = cli::Arguments::from_command_line()
+        .unwrap_or_else(|error| cli::errors::exit_with_usage(&error));
+    let json = arguments.json();
     posthouse_auth::set_krb5_config_path(&posthouse_datadir::auth_folder(arguments.data()));
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    let runtime = match runtime.context("cannot start the runtime") {
         Ok(runtime) => runtime,
-        Err(error) => {
-            eprintln!("posthouse: cannot start the runtime: {error}");
-            return ExitCode::FAILURE;
-        }
+        Err(error) => return cli::errors::report(&error, json),
     };
     match runtime.block_on(cli::dispatch(arguments)) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("posthouse: {error:#}");
-            ExitCode::FAILURE
-        }
+        Err(error) => cli::errors::report(&error, json),
     }
 }

@@ -1,6 +1,7 @@
 //! Tests the input and output conventions of the command line against a running node.
 
 use posthouse_tests::node::TestNode;
+use serde_json::Value;
 
 /// Runs a command that must exit with `code`, and returns its standard output and standard error.
 #[track_caller]
@@ -20,4 +21,23 @@ fn sizes_and_durations_accept_units() {
 
     let (text, _) = run(&node, "setting set queue.give_up_hours 2d", 0);
     assert!(text.contains("was set to 48."), "{text}");
+}
+
+#[test]
+fn errors_are_json_objects_with_the_json_option() {
+    let node = TestNode::start().unwrap();
+    let report = |line: &str, code: i32| -> Value {
+        let (text, error) = run(&node, line, code);
+        assert_eq!(text, "", "{line}");
+        serde_json::from_str(&error).unwrap()
+    };
+
+    let api = report("setting set no.such.setting 1 --json", 1);
+    assert_eq!(api["status"], 404, "{api}");
+    assert!(api["code"].is_string() && !api["error"].as_str().unwrap().contains('\n'), "{api}");
+    let local = report("user show nobody --json", 1);
+    assert!(local["error"].as_str().unwrap().contains("nobody"), "{local}");
+    assert!(local["status"].is_null(), "{local}");
+    let usage = report("user list --idle-days 36h --json", 2);
+    assert!(usage["error"].as_str().unwrap().contains("--idle-days"), "{usage}");
 }

@@ -19,9 +19,19 @@ pub(super) fn output(program: &str, arguments: &[&str]) -> Result<String> {
         .output()
         .with_context(|| format!("{program} cannot be run"))?;
     if !output.status.success() {
-        bail!("{program} failed: {}", String::from_utf8_lossy(&output.stderr).trim());
+        bail!("{program} failed: {}", error_text(&output.stderr));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns a tool's standard error as text. `posthouse --json` reports an error as a JSON object.
+fn error_text(stderr: &[u8]) -> String {
+    let report: serde_json::Value = serde_json::from_slice(stderr).unwrap_or_default();
+    match (report["error"].as_str(), report["remedy"].as_str()) {
+        (Some(error), Some(remedy)) => format!("{error}\n{remedy}"),
+        (Some(error), None) => error.to_owned(),
+        (None, _) => String::from_utf8_lossy(stderr).trim().to_owned(),
+    }
 }
 
 /// Runs a tool and discards its output.

@@ -164,6 +164,12 @@ pub struct ApiError {
     text: String,
     /// The invalid or missing field, or empty if the error concerns no field.
     pub field: String,
+    /// The HTTP status code.
+    pub status: u16,
+    /// The machine-readable error code, or empty if the response has none.
+    pub code: String,
+    /// The suggested remedy, or empty. It is also the end of the error's text.
+    pub remedy: String,
 }
 
 impl std::error::Error for ApiError {}
@@ -190,7 +196,14 @@ fn parse_problem(status: StatusCode, bytes: &[u8]) -> anyhow::Error {
         (message, remedy) if remedy.is_empty() => message,
         (message, remedy) => format!("{message}\n{remedy}"),
     };
-    ApiError { text: description, field: text("field") }.into()
+    ApiError {
+        text: description,
+        field: text("field"),
+        status: status.as_u16(),
+        code: text("code"),
+        remedy: text("remedy"),
+    }
+    .into()
 }
 
 /// Returns a TLS configuration that trusts only the certificates in the node's TLS directory.
