@@ -41,3 +41,15 @@ fn errors_are_json_objects_with_the_json_option() {
     let usage = report("user list --idle-days 36h --json", 2);
     assert!(usage["error"].as_str().unwrap().contains("--idle-days"), "{usage}");
 }
+
+#[test]
+fn log_is_filtered_by_text_and_category() {
+    let node = TestNode::start().unwrap();
+    run(&node, "alias add log-probe anna", 0);
+
+    let (text, _) = run(&node, "log LOG-PROBE --category config", 0);
+    assert!(text.contains("config: ") && text.contains("log-probe"), "{text}");
+    assert_eq!(run(&node, "log log-probe --category mail", 0).0, "(none)\n");
+    let newest = node.json(["log", "--limit", "1"]).unwrap();
+    assert_eq!(newest["items"].as_array().unwrap().len(), 1, "{newest}");
+}

@@ -175,7 +175,7 @@ impl Default for LogSearch {
 }
 
 /// The logs of all nodes.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct LogLines {
     /// The lines, newest first.
     pub items: Vec<LogLine>,

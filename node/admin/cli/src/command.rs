@@ -8,9 +8,10 @@ use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
     CliSession, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
-    contacts, demo, directory, domains, etrn, export, groups, mail, migration, networks_and_times,
-    queue, recover, recoverable_items, relay, resolve, resources, retained_mailboxes, retention,
-    selfcheck, settings, setup_notice, sharing, sources, status, stores, templates, users,
+    contacts, demo, directory, domains, etrn, export, groups, log, mail, migration,
+    networks_and_times, queue, recover, recoverable_items, relay, resolve, resources,
+    retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing, sources, status,
+    stores, templates, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -141,6 +142,8 @@ pub enum ApiCommand {
     /// Manage the archive: rules, legal holds, search, export and integrity checks.
     #[command(subcommand)]
     Archive(archive::ArchiveCommand),
+    /// Show the recent log lines of all nodes, oldest first.
+    Log(log::LogArguments),
     /// Show the audit log.
     Audit {
         /// Show only entries that contain this text or were made by this address.
@@ -205,6 +208,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Cluster(command) => cluster::cluster(&session()?, command).await,
         ApiCommand::Store(command) => stores::store(&session()?, command).await,
         ApiCommand::Archive(command) => archive::archive(data, command, json).await,
+        ApiCommand::Log(arguments) => log::log(&session()?, arguments).await,
         ApiCommand::Audit { search, limit } => audit::audit(&session()?, &search, limit).await,
         ApiCommand::Demo(command) => demo::demo(&session()?, command).await,
     }

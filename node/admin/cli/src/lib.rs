@@ -46,6 +46,7 @@ mod export;
 mod groups;
 mod input_file;
 mod leavers;
+mod log;
 mod lookup;
 mod mail;
 mod migration;
