@@ -56,7 +56,8 @@ impl CliSession {
             return Ok(());
         }
         let headings = columns.iter().map(|(heading, _)| (*heading).to_owned()).collect();
-        let cells = |row| columns.iter().map(|(_, select)| truncated(&select(row))).collect();
+        let cells =
+            |row| columns.iter().map(|(heading, select)| cell(heading, &select(row))).collect();
         print_table(&std::iter::once(headings).chain(rows.iter().map(cells)).collect::<Vec<_>>());
         if let Some(total) = total.filter(|total| *total > rows.len()) {
             say!("({} of {total})", rows.len());
@@ -152,7 +153,13 @@ fn timestamp(name: &str, value: &Value) -> Option<u64> {
     value.as_u64().filter(|value| *value >= MIN_TIMESTAMP && TIME_FIELDS.contains(&name))
 }
 
-/// Formats a value for a table cell.
+/// Formats a value for the column with this heading. Errors and remedies are never truncated.
+fn cell(heading: &str, value: &Value) -> String {
+    let is_diagnostic = ["ERROR", "PROBLEM", "REMEDY"].iter().any(|word| heading.contains(word));
+    if is_diagnostic { text(value) } else { truncated(value) }
+}
+
+/// Formats a value and shortens it to the maximum width of a cell.
 fn truncated(value: &Value) -> String {
     let mut text = text(value);
     if text.chars().count() > MAX_CELL_WIDTH {
@@ -217,5 +224,14 @@ mod tests {
     fn counts_and_sizes_are_not_formatted_as_times() {
         let object = json!({ "changed": 3, "quota_bytes": 1_700_000_000_000_u64 });
         assert_eq!(field_lines(&object, 0), ["changed: 3", "quota_bytes: 1700000000000"]);
+    }
+
+    #[test]
+    fn errors_and_remedies_are_not_truncated() {
+        let long = "x".repeat(100);
+        for heading in ["LAST ERROR", "PROBLEM", "REMEDY"] {
+            assert_eq!(cell(heading, &json!(long)), long);
+        }
+        assert!(cell("SUBJECT", &json!(long)).ends_with('…'));
     }
 }
