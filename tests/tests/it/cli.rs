@@ -53,3 +53,18 @@ fn log_is_filtered_by_text_and_category() {
     let newest = node.json(["log", "--limit", "1"]).unwrap();
     assert_eq!(newest["items"].as_array().unwrap().len(), 1, "{newest}");
 }
+
+#[test]
+fn settings_are_listed_and_changed_by_alias() {
+    let node = TestNode::start().unwrap();
+    let row = || -> Vec<String> {
+        let (list, _) = run(&node, "setting list", 0);
+        let row = list.lines().find(|line| line.starts_with("queue.lifetime_hours ")).unwrap();
+        row.split_whitespace().take(3).map(str::to_owned).collect()
+    };
+    let default = row();
+    run(&node, "setting set queue.lifetime_hours 47h", 0);
+    assert_eq!(row(), ["queue.lifetime_hours", "queue.give_up_hours", "47"]);
+    run(&node, "setting reset queue.lifetime_hours", 0);
+    assert_eq!(row(), default);
+}
