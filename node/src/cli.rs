@@ -153,7 +153,7 @@ mod tests {
             ("migration rehearse", "migration dry-run"),
             ("migration people", "migration users"),
             ("migration switch", "migration cutover"),
-            ("migration drop", "migration delete"),
+            ("migration drop", "migration remove-users"),
             ("archive lift", "archive release-hold"),
             ("directory look", "directory discover"),
             ("certificate authority", "certificate ca"),

@@ -130,7 +130,7 @@ pub enum MigrationCommand {
     #[command(name = "users", alias = "people")]
     People(AddUsersArguments),
     /// Remove users from a migration. Data that was already migrated remains.
-    #[command(name = "delete", alias = "drop")]
+    #[command(name = "remove-users", alias = "drop")]
     Drop {
         /// Name of the migration.
         name: String,
