@@ -35,7 +35,7 @@ test("lists come in, and mailboxes go out", async () => {
   await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await page.goto(`${URL}/import`);
   await page.locator('input[type="file"]').setInputFiles({ name: "zimbra", mimeType: "text/plain", buffer: Buffer.from(ZIMBRA) });
-  await page.getByText("Passwords that the old server has scrambled").waitFor();
+  await page.getByText("Passwords that the old server stores in hashed or encrypted form").waitFor();
   await page.getByRole("switch", { name: /Generate passwords/ }).press("Space");
   await shot(page, "import-lists");
   await page.getByRole("button", { name: "Create 1 user, 1 group" }).click();

@@ -68,13 +68,16 @@ pub fn parse(text: &str) -> Option<Result<ImportedAccounts, String>> {
     Some(found.and_then(|mut accounts| {
         if accounts.users.len() + accounts.lists.len() > MAX_ENTRIES {
             return Err(format!(
-                "more than {MAX_ENTRIES} users, groups and aliases: split the file"
+                "the file has more than {MAX_ENTRIES} users, groups and aliases: split it into \
+                 several files"
             ));
         }
         if accounts.users.iter().any(|user| user.password.is_none()) {
-            accounts
-                .warnings
-                .push("Passwords that the old server has scrambled do not come along.".into());
+            accounts.warnings.push(
+                "Passwords that the old server stores in hashed or encrypted form are not \
+                    imported."
+                    .into(),
+            );
         }
         accounts.lists = merge_lists(accounts.lists);
         Ok(accounts)

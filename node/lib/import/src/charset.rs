@@ -72,11 +72,14 @@ impl CodePage {
 /// hints at the language. The error message is intended for an administrator.
 pub fn decode(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<DecodedText, String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
-        return Err("this is a workbook, not a table of text: save it as CSV".into());
+        return Err("the file is a spreadsheet workbook, not a text file: save it as CSV".into());
     }
     if let Some(name) = charset {
         let page = CodePage::from_name(name).ok_or_else(|| {
-            format!("{name} is no known code page: use utf-8, windows-1252, macintosh or another")
+            format!(
+                "{name} is not a known character set: use a name such as utf-8, windows-1252 \
+                or macintosh"
+            )
         })?;
         return Ok(page.decode(bytes));
     }
@@ -90,7 +93,7 @@ pub fn decode(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<DecodedT
         let encoding = if empty(1) >= empty(0) { UTF_16LE } else { UTF_16BE };
         let (text, _, broken) = encoding.decode(bytes);
         if broken || text.contains('\0') {
-            return Err("this is no text file: save the table as CSV".into());
+            return Err("the file is not a text file: save the table as CSV".into());
         }
         return Ok(CodePage::Standard(encoding).decode(bytes));
     }

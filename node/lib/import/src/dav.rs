@@ -64,7 +64,9 @@ impl DavAccount {
         is_owner_login: bool,
     ) -> Result<(), String> {
         if !(1..=4).contains(&urls.len()) || urls.iter().any(|url| url.len() > 1000) {
-            return Err("calendars and contacts have 1 to 4 URLs, of 1000 bytes at most".into());
+            return Err(
+                "a CalDAV or CardDAV source needs 1 to 4 URLs of at most 1000 bytes each".into()
+            );
         }
         let (owner, user, password) = Default::default();
         let (urls, fingerprint) = (urls.to_vec(), fingerprint.map(str::to_owned));
@@ -73,16 +75,14 @@ impl DavAccount {
     }
 
     fn server(&self, url: &str) -> Result<(DavClient, String), SourceError> {
-        let bad = || {
-            SourceError::Permanent(
-                "The URL of calendars and contacts must begin with https://".into(),
-            )
-        };
+        let bad =
+            || SourceError::Permanent("The CalDAV or CardDAV URL must begin with https://".into());
         let (origin, path) = multistatus::split_url(url.trim()).ok_or_else(bad)?;
         // Without a placeholder, every user would receive the administrator's own calendars.
         if !self.is_owner_login && !path.contains("{name}") && !path.contains("{local}") {
             return Err(SourceError::Permanent(format!(
-                "With an administrator's sign-on the URL must name the person, as {origin}/dav/{{name}}/ does"
+                "With an administrator account, the URL must contain a placeholder for the user, \
+                 as in {origin}/dav/{{name}}/"
             )));
         }
         let (local, domain) = self.owner.rsplit_once('@').unwrap_or((&self.owner, ""));
@@ -153,7 +153,7 @@ async fn discover_homes(
     if !exists {
         let url = server.url(path);
         return Err(SourceError::Permanent(format!(
-            "There is no CalDAV or CardDAV at {url}: check the URL"
+            "No CalDAV or CardDAV service was found at {url}: check the URL"
         )));
     }
     homes.sort();
@@ -197,7 +197,9 @@ impl DavSource {
         self.prepare()?;
         let mut all = self.servers.iter();
         all.find_map(|(server, _)| Some((server, server.resolve("/", &folder.key).ok()?)))
-            .ok_or_else(|| SourceError::FolderUnreadable("It is on another server".into()))
+            .ok_or_else(|| {
+                SourceError::FolderUnreadable("The collection is on a different server".into())
+            })
     }
 
     async fn list_collections(&mut self) -> Result<Listing<SourceFolder>, SourceError> {

@@ -136,7 +136,10 @@ async fn scan_mbox(
     }
     let problem = |offset| ImportProblem {
         subject: display_path(file),
-        reason: format!("The message at byte {offset} has more than {} MB", MAX_MESSAGE_SIZE >> 20),
+        reason: format!(
+            "The message at byte {offset} is larger than {} MB",
+            MAX_MESSAGE_SIZE >> 20
+        ),
     };
     Ok(Listing {
         items: scanner.found,
@@ -191,10 +194,9 @@ impl ImportSource for FileSource {
         folder: &'a SourceFolder,
     ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>> {
         Box::pin(async {
-            let layout = self
-                .layouts
-                .get(&folder.key)
-                .ok_or_else(|| SourceError::FolderUnreadable("It is not there any more".into()))?;
+            let layout = self.layouts.get(&folder.key).ok_or_else(|| {
+                SourceError::FolderUnreadable("The folder no longer exists".into())
+            })?;
             let Listing { items, problems } =
                 read::list(&*self.storage, layout, folder.role).await?;
             self.items.clear();

@@ -105,7 +105,7 @@ impl ImapSession {
                 self.connection.execute(ImapCommand::new(r#"LIST "" "*""#), &mut handle).await?;
             if status.kind != StatusKind::Ok {
                 return Err(SourceError::Transient(format!(
-                    "the server lists no folders: {}",
+                    "the server failed to list the folders: {}",
                     status.text
                 )));
             }
@@ -126,7 +126,7 @@ impl ImapSession {
         let status = self.connection.execute(command, handle).await?;
         if status.kind != StatusKind::Ok {
             return Err(SourceError::FolderUnreadable(format!(
-                "the server does not open it: {}",
+                "the server failed to open the folder: {}",
                 status.text
             )));
         }
@@ -160,8 +160,8 @@ impl ImapSession {
             _ => self.examine(folder).await?.validity,
         };
         let Some(uids) = messages::uids(entries, validity) else {
-            let reason =
-                "the server has numbered its messages anew meanwhile: the next run goes on";
+            let reason = "the server renumbered the messages in the folder (UIDVALIDITY \
+                changed): the next run continues";
             return Err(SourceError::FolderUnreadable(reason.into()));
         };
         let next = messages::uids(next, validity).unwrap_or_default();
@@ -215,7 +215,7 @@ impl ImapSession {
             }
             match buffered > MAX_BUFFERED_BYTES {
                 true => Err(SourceError::Transient(
-                    "messages are far larger than the server said".into(),
+                    "the messages are much larger than the sizes that the server reported".into(),
                 )),
                 false => Ok(()),
             }

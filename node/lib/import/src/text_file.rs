@@ -21,8 +21,8 @@ fn unreadable(reason: &str, remedy: Option<&'static str>) -> TextFileError {
 /// Returns the normalised text of a file. `tld` is a top-level domain that hints at the language.
 pub fn text(file: &[u8], tld: &str) -> Result<String, TextFileError> {
     if file.starts_with(b"PK\x03\x04") {
-        let remedy = "Unpack it, and import the files in it one by one.";
-        return Err(unreadable("this is a ZIP archive", Some(remedy)));
+        let remedy = "Extract it, and import its files one at a time.";
+        return Err(unreadable("the file is a ZIP archive", Some(remedy)));
     }
     let text = decode_charset(file, tld)?;
     // DOS ends a file with ^Z, and trailing characters must not become part of the last card.
@@ -49,7 +49,7 @@ pub fn text(file: &[u8], tld: &str) -> Result<String, TextFileError> {
 
 fn decode_charset(file: &[u8], tld: &str) -> Result<String, TextFileError> {
     let read = |bytes, charset| charset::decode(bytes, charset, tld);
-    let no_text = |_| unreadable("this is no text file", None);
+    let no_text = |_| unreadable("the file is not a text file", None);
     if file.iter().take(16).any(|byte| *byte == 0) {
         return Ok(read(file, None).map_err(no_text)?.text);
     }
@@ -70,7 +70,8 @@ fn decode_charset(file: &[u8], tld: &str) -> Result<String, TextFileError> {
     if let Some(other) = likely.alternatives.first() {
         let (one, other) = (likely.sample(), other.sample());
         let text = format!(
-            "the file does not say how its letters were saved: it may read “{one}” or “{other}”"
+            "the character encoding of the file is ambiguous: the text could be “{one}” or \
+             “{other}”"
         );
         return Err(unreadable(&text, Some("Open it in a text editor, and save it as UTF-8.")));
     }

@@ -46,16 +46,21 @@ impl StorageErrorKind {
     /// Returns advice for the administrator.
     pub fn remedy(&self) -> &'static str {
         match self {
-            Self::Unavailable => "Check that it is running and that every node can reach it",
-            Self::Full => "Make room there, or raise the quota",
-            Self::AccessDenied => "Check the name, the password and the rights there",
+            Self::Unavailable => {
+                "Check that the server is running and that every node can reach it"
+            }
+            Self::Full => "Free up space on the storage, or increase its quota",
+            Self::AccessDenied => {
+                "Check the user name, the password and the permissions on the storage"
+            }
             Self::NotFound => "Check the path",
             Self::Untrusted { .. } => {
-                "If that is the fingerprint of the server's certificate, enter it to trust it"
+                "If this fingerprint matches the server's certificate, enter it to trust the \
+                 certificate"
             }
-            Self::TooLarge => "Check that it is what you mean",
-            Self::Invalid => "Correct it and try again",
-            Self::Failed => "The log of that server or disk may say more",
+            Self::TooLarge => "Check that this is the intended file or server",
+            Self::Invalid => "Correct the value and try again",
+            Self::Failed => "Check the log of the storage server or disk for details",
         }
     }
 }

@@ -43,7 +43,7 @@ fn resolve_root(root: &Path, mount: Option<&Path>) -> Result<PathBuf> {
     }
     root.canonicalize().map_err(|error| match error.kind() {
         io::ErrorKind::PermissionDenied => StorageError::from_io("the folder", &error),
-        _ => StorageErrorKind::Unavailable.error(format!("the folder is not there: {error}")),
+        _ => StorageErrorKind::Unavailable.error(format!("the folder is not available: {error}")),
     })
 }
 
@@ -54,7 +54,8 @@ pub(crate) async fn find_mount_point(path: &str) -> Result<Option<String>> {
         let mount = root.ancestors().find(|path| is_mounted(path));
         Ok(mount.map(|mount| mount.to_string_lossy().into_owned()))
     });
-    let timed_out = |_| StorageErrorKind::Unavailable.error("no answer");
+    let timed_out =
+        |_| StorageErrorKind::Unavailable.error("the file system did not respond in time");
     let found = tokio::time::timeout(crate::net::CONNECT_TIMEOUT, lookup)
         .await
         .map_err(timed_out)
@@ -65,8 +66,12 @@ pub(crate) async fn find_mount_point(path: &str) -> Result<Option<String>> {
 /// Returns the canonical path, or an error if a symbolic link leads outside `root`.
 fn resolve_within(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let real = root.join(path).canonicalize()?;
-    let escape_error =
-        || io::Error::new(io::ErrorKind::PermissionDenied, "a link leads out of the place");
+    let escape_error = || {
+        io::Error::new(
+            io::ErrorKind::PermissionDenied,
+            "a symbolic link points outside the configured folder",
+        )
+    };
     if real.starts_with(root) { Ok(real) } else { Err(escape_error()) }
 }
 
@@ -165,7 +170,7 @@ impl RemoteStorage for LocalFolder {
                 .open(resolve_within(root, path)?)?;
             let found = file.metadata()?;
             if !found.is_file() {
-                return Err(io::Error::new(io::ErrorKind::IsADirectory, "it is no file"));
+                return Err(io::Error::new(io::ErrorKind::IsADirectory, "not a regular file"));
             }
             let length = length.min(found.len().saturating_sub(offset));
             let mut content = Vec::with_capacity(usize::try_from(length).unwrap_or(0));

@@ -30,7 +30,7 @@ pub(crate) fn transfer_timeout(bytes: u64) -> Duration {
 
 fn check_file(path: &str) -> Result<()> {
     if path.is_empty() {
-        Err(StorageErrorKind::Invalid.error("A file needs a name"))
+        Err(StorageErrorKind::Invalid.error("The file name is empty"))
     } else {
         paths::validate(path)
     }
@@ -52,7 +52,7 @@ impl<P> GuardedStorage<P> {
             call().await
         };
         let timed_out = |_| {
-            StorageErrorKind::Unavailable.error(format!("no answer within {} s", limit.as_secs()))
+            StorageErrorKind::Unavailable.error(format!("timed out after {} s", limit.as_secs()))
         };
         let done = tokio::time::timeout(limit, with_retry).await.map_err(timed_out).flatten();
         done.map_err(|error| error.kind.error(format!("{}: {}", self.name, error.message)))

@@ -38,8 +38,10 @@ impl HttpClient {
     /// [`net::start_tls`] for the fingerprint.
     pub fn new(url: &str, fingerprint: Option<&str>) -> Result<Self> {
         let bad = || {
-            StorageErrorKind::Invalid
-                .error("A URL is https://host or http://host, without a password")
+            StorageErrorKind::Invalid.error(
+                "The URL must have the form https://host or http://host and must not \
+                    contain a password",
+            )
         };
         let url: Uri = url.parse().map_err(|_| bad())?;
         let secure = match url.scheme_str() {
@@ -90,16 +92,17 @@ impl HttpClient {
         let host = &self.host;
         let kind = match &error {
             HttpError::Timeout(_) => {
-                return StorageErrorKind::Unavailable.error(format!("{host} does not answer"));
+                return StorageErrorKind::Unavailable
+                    .error(format!("The request to {host} timed out"));
             }
             HttpError::TooLarge => {
-                let message = format!("{host} answers with more than {max_size} bytes");
+                let message = format!("The response from {host} is larger than {max_size} bytes");
                 return StorageErrorKind::TooLarge.error(message);
             }
             HttpError::Protocol(error) if error.is_parse() => StorageErrorKind::Failed,
             _ => StorageErrorKind::Unavailable,
         };
-        kind.error(format!("The talk with {host} broke off: {error}"))
+        kind.error(format!("The request to {host} failed: {error}"))
     }
 
     async fn exchange(

@@ -47,7 +47,7 @@ pub trait RemoteStorage: Send + Sync {
         let content = self.read_range(path, 0, max_size.saturating_add(1)).await?;
         if content.len() as u64 > max_size {
             return Err(StorageErrorKind::TooLarge
-                .error(format!("{} has more than {max_size} bytes", display_path(path))));
+                .error(format!("{} is larger than {max_size} bytes", display_path(path))));
         }
         Ok(content)
     }

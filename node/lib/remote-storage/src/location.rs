@@ -154,7 +154,8 @@ impl StorageLocation {
                     Bucket::new(url, style, bucket.clone(), region.to_owned()).ok()
                 });
                 let bucket = bucket.ok_or(
-                    StorageErrorKind::Invalid.error("The bucket cannot be asked at this URL"),
+                    StorageErrorKind::Invalid
+                        .error("The endpoint URL is not valid for this bucket"),
                 )?;
                 let key = Credentials::new(access_key.as_str(), secret);
                 let backend = S3Storage::new(bucket, key, root(path), fingerprint.as_deref())?;
@@ -170,25 +171,25 @@ impl StorageLocation {
         let is_name = |name: &str| !name.is_empty() && !name.contains(['/', '\\', '\0']);
         match self {
             Self::Folder { path, .. } => {
-                require(path.starts_with('/'), "The path of a folder begins with /")
+                require(path.starts_with('/'), "The folder path must begin with /")
             }
             Self::Smb { host, share, path, user, .. } => {
                 net::check_host(host)?;
-                require(is_name(share), "The share is one name, without slashes")?;
-                require(!user.is_empty(), "A share needs a user")?;
+                require(is_name(share), "The share must be a single name without slashes")?;
+                require(!user.is_empty(), "A user name is required for an SMB share")?;
                 paths::validate(path.replace('\\', "/").trim_matches('/'))
             }
             Self::Nfs { host, export, path, .. } => {
                 net::check_host(host)?;
-                require(export.starts_with('/'), "The path of an export begins with /")?;
+                require(export.starts_with('/'), "The export path must begin with /")?;
                 paths::validate(path.trim_matches('/'))
             }
             Self::S3 { endpoint, bucket, path, access_key, fingerprint, .. } => {
                 crate::http::HttpClient::new(endpoint, fingerprint.as_deref())?;
                 let plain = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
                 let begins = bucket.starts_with(|c: char| c.is_ascii_alphanumeric());
-                require(begins && bucket.chars().all(plain), "That is no name of a bucket")?;
-                require(!access_key.is_empty(), "A bucket needs an access key")?;
+                require(begins && bucket.chars().all(plain), "The bucket name is invalid")?;
+                require(!access_key.is_empty(), "An access key is required for an S3 bucket")?;
                 paths::validate(path.trim_matches('/'))
             }
         }

@@ -40,20 +40,20 @@ pub fn check_host(host: &str) -> Result<()> {
     if strip_brackets(host).parse::<IpAddr>().is_ok() || ServerName::try_from(host).is_ok() {
         return Ok(());
     }
-    Err(StorageErrorKind::Invalid.error("A server is given by its name or address alone"))
+    Err(StorageErrorKind::Invalid.error("The server must be a host name or an IP address only"))
 }
 
 /// Resolves a host to its addresses.
 pub(crate) async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>> {
     match timeout(CONNECT_TIMEOUT, tokio::net::lookup_host((strip_brackets(host), port))).await {
         Ok(Ok(found)) => Ok(found.collect()),
-        _ => Err(StorageErrorKind::Unavailable.error(format!("DNS gives no address for {host}"))),
+        _ => Err(StorageErrorKind::Unavailable.error(format!("The DNS lookup of {host} failed"))),
     }
 }
 
 /// Opens a TCP connection to the first address that accepts it.
 pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
-    let mut reason = "it has no address".to_owned();
+    let mut reason = "the host has no IP address".to_owned();
     let found = resolve(host, port).await?;
     let per_address = CONNECT_TIMEOUT / found.len().clamp(1, 4) as u32;
     for address in found.into_iter().take(8) {
@@ -63,11 +63,11 @@ pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
                 return Ok(stream);
             }
             Ok(Err(error)) => reason = error.to_string(),
-            Err(_) => reason = "no answer".to_owned(),
+            Err(_) => reason = "the connection timed out".to_owned(),
         }
     }
     Err(StorageErrorKind::Unavailable
-        .error(format!("{host} cannot be reached at port {port}: {reason}")))
+        .error(format!("Cannot connect to {host} on port {port}: {reason}")))
 }
 
 /// Starts TLS on a connection to `host`. With a fingerprint, only that certificate is trusted,
@@ -87,27 +87,29 @@ pub async fn start_tls<S: Stream>(
             .inspect_err(|_| *record.lock() = Some(self::fingerprint(server.end_entity)))
     });
     let config = config.map_err(|error| StorageErrorKind::Failed.error(error.to_string()))?;
-    let name = ServerName::try_from(strip_brackets(host).to_owned())
-        .map_err(|_| StorageErrorKind::Invalid.error(format!("{host} is no name of a server")))?;
+    let name = ServerName::try_from(strip_brackets(host).to_owned()).map_err(|_| {
+        StorageErrorKind::Invalid.error(format!("{host} is not a valid server name"))
+    })?;
     let handshake = timeout(CONNECT_TIMEOUT, TlsConnector::from(config).connect(name, stream));
-    let handshake = handshake
-        .await
-        .map_err(|_| StorageErrorKind::Unavailable.error(format!("{host} does not start TLS")))?;
+    let handshake = handshake.await.map_err(|_| {
+        StorageErrorKind::Unavailable.error(format!("The TLS handshake with {host} timed out"))
+    })?;
     handshake.map_err(|error| match rejected.lock().take() {
         Some(fingerprint) => {
             let reason = match is_pinned {
-                true => "it is not the one that was entered".to_owned(),
+                true => "it does not match the configured fingerprint".to_owned(),
                 false => error.to_string(),
             };
             let what = format!(
-                "The certificate of {host} is not trusted ({reason}). Its SHA-256 is {fingerprint}"
+                "The certificate of {host} is not trusted ({reason}). Its SHA-256 fingerprint is \
+                 {fingerprint}"
             );
             StorageErrorKind::Untrusted { fingerprint }.error(what)
         }
         None if error.kind() == std::io::ErrorKind::InvalidData => StorageErrorKind::Failed
-            .error(format!("{host} does not speak TLS 1.2 or 1.3 at this port: {error}")),
+            .error(format!("{host} does not support TLS 1.2 or 1.3 on this port: {error}")),
         None => StorageErrorKind::Unavailable
-            .error(format!("{host} broke off the start of TLS: {error}")),
+            .error(format!("The TLS handshake with {host} failed: {error}")),
     })
 }
 
@@ -117,10 +119,8 @@ pub fn parse_fingerprint(fingerprint: Option<&str>) -> Result<Option<String>> {
     match digits.len() {
         0 => Ok(None),
         64 if digits.bytes().all(|b| b.is_ascii_hexdigit()) => Ok(Some(digits)),
-        _ => {
-            Err(StorageErrorKind::Invalid
-                .error("A fingerprint (SHA-256) has 64 hexadecimal digits"))
-        }
+        _ => Err(StorageErrorKind::Invalid
+            .error("A SHA-256 fingerprint must have 64 hexadecimal digits")),
     }
 }
 

@@ -52,11 +52,14 @@ pub(crate) fn split(path: &str) -> (&str, &str) {
 pub(crate) fn validate(path: &str) -> Result<()> {
     let is_bad = |name: &str| matches!(name, "" | "." | "..") || name.contains('\0');
     if path.len() > MAX_PATH {
-        return Err(StorageErrorKind::Invalid.error(format!("A path has at most {MAX_PATH} bytes")));
+        return Err(StorageErrorKind::Invalid
+            .error(format!("A path must not be longer than {MAX_PATH} bytes")));
     }
     if !path.is_empty() && path.split('/').any(is_bad) {
-        return Err(StorageErrorKind::Invalid
-            .error(format!("\"{}\" is no path within the place", display_path(path))));
+        return Err(StorageErrorKind::Invalid.error(format!(
+            "\"{}\" is not a valid path within the storage location",
+            display_path(path)
+        )));
     }
     Ok(())
 }

@@ -136,15 +136,15 @@ impl RemoteStorage for S3Storage {
             }
             let page = ListObjectsV2::parse_response(&String::from_utf8_lossy(response.body()))
                 .map_err(|error| {
-                    StorageErrorKind::Failed.error(format!("the answer is no listing: {error}"))
+                    StorageErrorKind::Failed
+                        .error(format!("the response is not a valid S3 object listing: {error}"))
                 })?;
             let keys = page.contents.iter().map(|file| &file.key);
             let mut keys = keys.chain(page.common_prefixes.iter().map(|below| &below.prefix));
             if let Some(key) = keys.find(|key| !key.starts_with(&prefix)) {
                 let key = paths::display_path(&key[..key.floor_char_boundary(200)]);
-                return Err(
-                    StorageErrorKind::Failed.error(format!("the listing of {prefix} has {key}"))
-                );
+                return Err(StorageErrorKind::Failed
+                    .error(format!("the listing of {prefix} contains the unrelated key {key}")));
             }
             let own = |key: &str| key.strip_prefix(&prefix).unwrap_or_default().to_owned();
             all.extend(page.contents.iter().map(|file| {
@@ -159,11 +159,13 @@ impl RemoteStorage for S3Storage {
             match page.next_continuation_token {
                 None if all.is_empty() && !folder.is_empty() => {
                     return Err(StorageErrorKind::NotFound
-                        .error(format!("{}/ is not there", paths::display_path(folder))));
+                        .error(format!("{}/ does not exist", paths::display_path(folder))));
                 }
                 None => return Ok(all),
                 next if next == token => {
-                    return Err(StorageErrorKind::Failed.error("the listing does not go on"));
+                    return Err(StorageErrorKind::Failed.error(
+                        "the S3 object listing failed: the server repeated its continuation token",
+                    ));
                 }
                 next => token = next,
             }

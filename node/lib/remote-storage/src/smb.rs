@@ -42,7 +42,7 @@ fn map_error(subject: &str, error: &smb2::Error) -> StorageError {
         (ErrorKind::InvalidName | ErrorKind::IsADirectory, _) => StorageErrorKind::Invalid,
         (ErrorKind::DfsReferral, _) => {
             return StorageErrorKind::Invalid
-                .error("it is a link of DFS: name the server that has the files");
+                .error("the path is a DFS link: specify the server that stores the files");
         }
         (ErrorKind::ConnectionLost | ErrorKind::TimedOut | ErrorKind::Io, _)
         | (ErrorKind::SessionExpired, _) => StorageErrorKind::Unavailable,
@@ -72,14 +72,15 @@ impl SmbStorage {
             ..ClientConfig::default()
         };
         let mut client =
-            SmbClient::connect(config).await.map_err(|e| map_error("signing on", &e))?;
+            SmbClient::connect(config).await.map_err(|e| map_error("SMB login", &e))?;
         let tree = client.connect_share(&self.share).await.map_err(|error| match error.kind() {
             // `NotFound` is avoided because callers would take it to refer to the file.
             ErrorKind::NotFound => {
-                StorageErrorKind::Unavailable.error("the server has no such share")
+                StorageErrorKind::Unavailable.error("the share does not exist on the server")
             }
             ErrorKind::AccessDenied => StorageErrorKind::AccessDenied.error(
-                "the share is closed to this user, or demands an encryption that was not agreed on",
+                "the user has no access to the share, or the share requires encryption that was \
+                 not negotiated",
             ),
             _ => map_error("the share", &error),
         })?;

@@ -73,9 +73,10 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
             }
         }
         if !matches!(value(item, &["ForwardMode"]).as_str(), "" | "0") {
-            accounts
-                .warnings
-                .push(format!("{name} has mail forwarded there: set that again here."));
+            accounts.warnings.push(format!(
+                "{name} has forwarding enabled on the old server. Configure it \
+                    again on this server."
+            ));
         }
         accounts.users.push(ImportedUser {
             name,
@@ -88,7 +89,9 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
     }
     accounts.lists.extend(items("Alias").map(alias));
     if accounts.users.is_empty() && accounts.lists.is_empty() {
-        return Err("this is XML, but not the users.cfg of Kerio Connect: it has no users, groups or aliases".into());
+        return Err("the XML file is not a Kerio Connect users.cfg: it contains no users, groups \
+            or aliases"
+            .into());
     }
     Ok(accounts)
 }

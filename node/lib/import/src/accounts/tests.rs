@@ -58,7 +58,9 @@ fn parses_kerio_users_groups_and_aliases() {
             "alias info@x.test [] = anna@x.test carl@y.test",
         ]
     );
-    for (text, reason) in [("<config><list>", "ends too early"), ("<html/>", "not the users.cfg")] {
+    for (text, reason) in
+        [("<config><list>", "is incomplete"), ("<html/>", "not a Kerio Connect users.cfg")]
+    {
         assert!(parse(text).unwrap().err().unwrap().contains(reason));
     }
 }

@@ -54,7 +54,7 @@ pub(super) fn parse(text: &str) -> Option<ImportedAccounts> {
         unparsed
             .iter()
             .take(20)
-            .map(|at| format!("Entry {at} of the file cannot be read and is left out.")),
+            .map(|at| format!("Entry {at} of the file cannot be parsed and was skipped.")),
     );
     Some(accounts)
 }

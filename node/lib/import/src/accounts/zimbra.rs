@@ -111,9 +111,10 @@ pub(super) fn parse(text: &str) -> Option<ImportedAccounts> {
         } else if !record.is_system_account() {
             if record.has_forwarding() {
                 let name = &record.name;
-                accounts
-                    .warnings
-                    .push(format!("{name} has mail forwarded there: set that again here."));
+                accounts.warnings.push(format!(
+                    "{name} has forwarding enabled on the old server. Configure it \
+                        again on this server."
+                ));
             }
             accounts.users.push(record.to_user());
         }

@@ -60,8 +60,9 @@ impl DavClient {
             HttpClient::new(&origin, account.fingerprint.as_deref()).map_err(to_source_error)?;
         let pair = Zeroizing::new(format!("{}:{}", account.user, *account.password));
         let value = Zeroizing::new(format!("Basic {}", STANDARD.encode(&*pair)));
-        let mut authorization = header::HeaderValue::from_str(&value)
-            .map_err(|_| SourceError::Permanent("The password cannot be sent".into()))?;
+        let mut authorization = header::HeaderValue::from_str(&value).map_err(|_| {
+            SourceError::Permanent("The credentials cannot be sent in an HTTP header".into())
+        })?;
         authorization.set_sensitive(true);
         Ok(Self { client, origin, user: account.user.clone(), authorization })
     }
@@ -80,7 +81,8 @@ impl DavClient {
             Some((origin, _)) => {
                 let origin: String = origin.chars().filter(|c| !c.is_control()).take(200).collect();
                 return Err(SourceError::Permanent(format!(
-                    "{} refers to {origin}, and the password is not sent there. If that is the right server, enter its URL",
+                    "{} redirects to {origin}, and the password is not sent to a different \
+                     server. If that is the correct server, enter its URL",
                     self.origin
                 )));
             }
@@ -108,7 +110,9 @@ impl DavClient {
                 .header("depth", depth)
                 .body(body.clone())
                 .map_err(|error| {
-                    SourceError::FolderUnreadable(format!("Its address cannot be used: {error}"))
+                    SourceError::FolderUnreadable(format!(
+                        "The URL of the resource is invalid: {error}"
+                    ))
                 })?;
             let response =
                 self.client.send(request, MAX_RESPONSE).await.map_err(to_source_error)?;
@@ -117,13 +121,14 @@ impl DavClient {
                 (301..=303 | 307 | 308, Some(to)) => path = self.resolve(&path, to)?,
                 (401, _) => {
                     return Err(SourceError::Permanent(format!(
-                        "{} does not let {} sign on. Check the name and the password, and that it takes Basic authentication",
+                        "{} rejected the login of {}. Check the user name and password, and that \
+                         the server accepts Basic authentication",
                         self.origin, self.user
                     )));
                 }
                 (408 | 429 | 502..=504, _) => {
                     return Err(SourceError::Transient(format!(
-                        "{} is busy: {}",
+                        "{} is temporarily unavailable: {}",
                         self.origin,
                         response.status()
                     )));
@@ -131,9 +136,7 @@ impl DavClient {
                 _ => return Ok(response),
             }
         }
-        Err(SourceError::FolderUnreadable(
-            "The server refers from one address to the next without end".into(),
-        ))
+        Err(SourceError::FolderUnreadable("The server sent too many redirects".into()))
     }
 
     /// Sends a PROPFIND or REPORT request and returns the resources in the response.
@@ -153,13 +156,17 @@ impl DavClient {
                 .await
                 {
                     Ok(Ok(found)) => return Ok(found),
-                    Ok(Err(reason)) => format!("The server's answer cannot be read: {reason}"),
+                    Ok(Err(reason)) => format!("The server's response cannot be parsed: {reason}"),
                     Err(error) => error.to_string(),
                 }
             }
-            403 => format!("{} may not read this. Give the right on the old server", self.user),
-            404 => "The server has nothing there. Check the URL and the person's name".to_owned(),
-            _ => format!("The server answers {}", response.status()),
+            403 => format!(
+                "{} does not have read access. Grant the permission on the old server",
+                self.user
+            ),
+            404 => "The resource was not found on the server. Check the URL and the user name"
+                .to_owned(),
+            _ => format!("The server responded with {}", response.status()),
         };
         Err(SourceError::FolderUnreadable(reason))
     }
@@ -175,7 +182,9 @@ impl DavClient {
         Ok(match response.status().as_u16() {
             200 => FetchResult::Bytes(to_crlf(response.into_body())),
             404 | 410 => FetchResult::Gone,
-            _ => FetchResult::Unreadable(format!("The server answers {}", response.status())),
+            _ => {
+                FetchResult::Unreadable(format!("The server responded with {}", response.status()))
+            }
         })
     }
 }

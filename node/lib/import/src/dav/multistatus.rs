@@ -28,7 +28,7 @@ pub(crate) struct DavResource {
 pub(crate) fn parse_multistatus(body: &[u8]) -> Result<Vec<DavResource>, String> {
     let root = xml::parse(&String::from_utf8_lossy(body))?;
     if root.name.parts().1 != "multistatus" {
-        return Err("the answer is not that of a WebDAV server".into());
+        return Err("the response is not a WebDAV multistatus document".into());
     }
     Ok(root.children_named("response").filter_map(parse_resource).collect())
 }

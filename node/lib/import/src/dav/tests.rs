@@ -183,9 +183,9 @@ async fn resources_on_another_origin_are_reported() {
 async fn transient_and_permanent_errors_are_distinguished() {
     for (status_line, is_transient, word) in [
         ("401 No", false, "password"),
-        ("503 Busy", true, "busy"),
-        ("200 OK", false, "no CalDAV"),
-        ("302 Round\r\nlocation: /", false, "no CalDAV"),
+        ("503 Busy", true, "temporarily unavailable"),
+        ("200 OK", false, "No CalDAV"),
+        ("302 Round\r\nlocation: /", false, "No CalDAV"),
     ] {
         let error = dav(serve(|_| status(status_line)).await.0, true).folders().await.unwrap_err();
         assert_eq!(matches!(error, SourceError::Transient(_)), is_transient, "{error}");

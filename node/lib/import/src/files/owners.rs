@@ -65,8 +65,10 @@ pub(super) async fn find_roots(
         && let Some(at) = items.iter().position(|(name, _)| name == local)
     {
         items.remove(at);
-        let reason =
-            format!("What is called so may be for {other} too. Call it by the whole address");
+        let reason = format!(
+            "The folder or file with this name could also belong to {other}. Rename it to the \
+             full address"
+        );
         problems.push(ImportProblem { subject: local.to_owned(), reason });
     }
     if items.iter().any(|(name, _)| *name == user) || user != local {
@@ -74,14 +76,14 @@ pub(super) async fn find_roots(
     } else if items.len() > 1 {
         let all: Vec<_> = items.iter().map(|(name, _)| name.as_str()).collect();
         return Err(SourceError::Permanent(format!(
-            "There are files of {}. Say which of them is meant",
+            "Files were found for {}. Specify which of these users to import",
             all.join(" and ")
         )));
     }
     if items.is_empty() {
         problems.push(ImportProblem {
             subject: user,
-            reason: "No folder or file there is called so".into(),
+            reason: "No folder or file with this name was found".into(),
         });
     }
     Ok(Listing { items: items.into_iter().flat_map(|(_, roots)| roots).collect(), problems })
@@ -98,7 +100,9 @@ async fn search_owners(
     let entries = storage.list("").await.map_err(to_permanent)?;
     if is_mailbox(&entries) {
         return Err(SourceError::Permanent(
-            "This is the mail of one person. Name the folder above it, in which each person has a folder".into(),
+            "This folder is a single user's mailbox. Specify its parent folder, which has one \
+             folder for each user"
+                .into(),
         ));
     }
     let mut search = OwnerSearch { storage, only, found: BTreeMap::new(), problems: Vec::new() };

@@ -87,7 +87,7 @@ fn create_work_dir(scratch: &Path, size: u64) -> io::Result<TempDir> {
     let needed = size.saturating_mul(3).saturating_add(DISK_RESERVE);
     if free_space(scratch)? < needed {
         return Err(io::Error::other(format!(
-            "{} MB have to be free on this node's disk",
+            "{} MB of free disk space is required on this node",
             needed >> 20
         )));
     }
@@ -104,8 +104,9 @@ pub(super) async fn unpack(
     scratch: &Path,
     program: &Path,
 ) -> Result<UnpackedPst, SourceError> {
-    let failed =
-        |error: io::Error| SourceError::FolderUnreadable(format!("It cannot be unpacked: {error}"));
+    let failed = |error: io::Error| {
+        SourceError::FolderUnreadable(format!("The PST file cannot be extracted: {error}"))
+    };
     let command = || {
         let mut command = Command::new(program);
         command
@@ -117,7 +118,8 @@ pub(super) async fn unpack(
     };
     if command().arg("-V").output().await.is_err() {
         return Err(SourceError::FolderUnreadable(format!(
-            "Outlook's files are read by {READPST}, which this node does not have. Install the package pst-utils"
+            "Reading Outlook files requires {READPST}, which is not installed on this node. \
+             Install the pst-utils package"
         )));
     }
     let _permit = UNPACK_PERMIT.acquire().await;
@@ -155,8 +157,7 @@ pub(super) async fn unpack(
         let errors = String::from_utf8_lossy(&ended.stderr);
         let last = errors.lines().chain(stdout.lines().rev()).next().unwrap_or_default();
         let last: String = last.trim().chars().take(200).collect();
-        problems
-            .push(format!("{READPST} gave up ({last}). Repair the file with Outlook's scanpst"));
+        problems.push(format!("{READPST} failed ({last}). Repair the file with Outlook's scanpst"));
     }
     let found = super::run_blocking(move || {
         fs::remove_file(copy)?;
@@ -171,7 +172,12 @@ pub(super) async fn unpack(
 fn parse_skipped(line: &str) -> Option<String> {
     let (folder, counts) = line.trim().rsplit_once(" - ")?;
     let count: u64 = counts.strip_suffix(" items skipped.")?.rsplit(' ').next()?.parse().ok()?;
-    (count > 0).then(|| format!("{count} items of {folder} are damaged, or of a kind that {READPST} does not read, such as tasks, notes and lists of contacts"))
+    (count > 0).then(|| {
+        format!(
+            "{count} items in {folder} are damaged or of a type that \
+        {READPST} does not support, such as tasks, notes and contact lists"
+        )
+    })
 }
 
 fn collect(
@@ -201,7 +207,10 @@ fn collect(
 /// unpacked.
 pub(super) fn read(file: &Path) -> io::Result<(SourceItem, Bytes)> {
     if fs::metadata(file)?.len() > MAX_MESSAGE_SIZE as u64 {
-        return Err(io::Error::other(format!("it has more than {} MB", MAX_MESSAGE_SIZE >> 20)));
+        return Err(io::Error::other(format!(
+            "the item is larger than {} MB",
+            MAX_MESSAGE_SIZE >> 20
+        )));
     }
     let bytes = fs::read(file)?;
     let is_mail = file.extension().is_some_and(|extension| extension == "eml");

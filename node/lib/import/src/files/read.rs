@@ -158,7 +158,8 @@ async fn list_kerio(
     }
     if unknown > 0 {
         let reason = format!(
-            "It is missing, damaged or out of date: {unknown} messages come without their flags"
+            "The file is missing, damaged or out of date: {unknown} messages are imported \
+             without their flags"
         );
         items.problems.push(ImportProblem { subject: display_path(&path), reason });
     }
@@ -235,12 +236,13 @@ fn convert(bytes: Bytes, format_kind: FileFormat, key: &str, tld: &str) -> Resul
         FileFormat::Message => read_message(bytes),
         FileFormat::Mbox(span) => {
             let (_, message) = mbox::message(&bytes, span);
-            let changed = "the file was changed while it was read. The next run brings the message";
+            let changed =
+                "the file changed while it was being read. The next run imports the message";
             if key.starts_with(&content_hash(&message)) { Ok(message) } else { Err(changed.into()) }
         }
         FileFormat::KerioObject => text(
             kerio::extract_object(&bytes)
-                .ok_or("there is no event, task or contact in it")?
+                .ok_or("the file contains no event, task or contact")?
                 .as_bytes(),
         ),
         FileFormat::Object => text(&bytes),
@@ -255,10 +257,13 @@ fn read_message(mut bytes: Bytes) -> Result<Bytes, String> {
         let mut reader = flate2::read::GzDecoder::new(&bytes[..]).take(MAX_MESSAGE_SIZE as u64 + 1);
         match reader
             .read_to_end(&mut whole)
-            .map_err(|error| format!("it cannot be unpacked: {error}"))?
+            .map_err(|error| format!("the file cannot be decompressed: {error}"))?
         {
             length if length > MAX_MESSAGE_SIZE => {
-                return Err(format!("it has more than {} MB", MAX_MESSAGE_SIZE >> 20));
+                return Err(format!(
+                    "the decompressed file is larger than {} MB",
+                    MAX_MESSAGE_SIZE >> 20
+                ));
             }
             _ => bytes = whole.into(),
         }
@@ -278,7 +283,8 @@ fn read_message(mut bytes: Bytes) -> Result<Bytes, String> {
         && bytes.iter().take(512).any(|byte| *byte < 9)
     {
         return Err(
-            "this is no message. If the old server compresses or encrypts its files, move by IMAP"
+            "the file is not a mail message. If the old server compresses or encrypts its files, \
+             migrate over IMAP"
                 .into(),
         );
     }

@@ -170,10 +170,11 @@ async fn reads_thunderbird_and_apple_mail_trees() {
         ])
     );
     assert!(
-        problems.contains("anna/Broken.mbox: This is no mbox") && problems.contains("Old/*.msg"),
+        problems.contains("anna/Broken.mbox: The file is not in mbox format")
+            && problems.contains("Old/*.msg"),
         "{problems}"
     );
-    assert!(problems.contains("anna/Mac: Its lines end with CR alone"), "{problems}");
+    assert!(problems.contains("anna/Mac: The file has CR line endings"), "{problems}");
     assert_eq!(entries.iter().filter(|entry| entry.received == Some(1_793_613_600)).count(), 2);
 }
 
@@ -244,7 +245,7 @@ async fn reads_both_maildir_layouts_and_reports_damaged_files() {
         ])
     );
     assert_eq!((&*entries[1].key, entries[1].received), ("1000000001.b,S=5", Some(1_000_000_001)));
-    assert!(problems.contains("1000000002.c:2,: this is no message"), "{problems}");
+    assert!(problems.contains("1000000002.c:2,: the file is not a mail message"), "{problems}");
 }
 
 #[tokio::test]
@@ -258,7 +259,7 @@ async fn files_of_a_same_named_user_are_not_imported() {
     assert_eq!(of("anna", "anna@y.test").await.0, dump(&[("INBOX Inbox", &["1|A: 1\n"])]));
     assert_eq!(of("anna@y.test", "ben").await.0.len(), 2);
     let (all, _, problems) = of("anna@x.test", "anna@z.test").await;
-    assert!(all.is_empty() && problems.contains("for anna@z.test too"), "{problems}");
+    assert!(all.is_empty() && problems.contains("could also belong to anna@z.test"), "{problems}");
     fs::remove_dir_all(disk.0.path().join("place/anna")).unwrap();
     assert_eq!(of("anna", "anna@y.test").await.0, []);
 }
@@ -299,7 +300,7 @@ async fn no_mail_is_skipped_silently() {
         ("dovecot>Beside Mail", &["0|A: 4\n"]),
     ];
     assert_eq!(all, dump(&expected));
-    assert!(problems.contains("anna/MH: 1 files have mail"), "{problems}");
+    assert!(problems.contains("anna/MH: 1 files contain mail"), "{problems}");
 }
 
 const EVENT: &str = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:Frühstück\nEND:VEVENT\nEND:VCALENDAR\n";
@@ -369,7 +370,11 @@ async fn reads_kerio_store_even_without_an_index() {
     ];
     assert_eq!(all, dump(&expected));
     assert_eq!(entries[1].received, Some(0x5f00_0000));
-    assert_eq!(problems.matches("1 messages come without their flags").count(), 2, "{problems}");
+    assert_eq!(
+        problems.matches("1 messages are imported without their flags").count(),
+        2,
+        "{problems}"
+    );
 }
 
 /// A stand-in for readpst. Like the real program, it writes numbers that differ between runs.

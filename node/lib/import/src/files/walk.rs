@@ -108,7 +108,7 @@ impl FolderWalker<'_> {
         Box::pin(async move {
             if at.depth > MAX_DEPTH || self.listing.items.len() > MAX_FOLDERS {
                 return Err(SourceError::FolderUnreadable(
-                    "There are too many folders, or too many levels".into(),
+                    "There are too many folders, or they are nested too deeply".into(),
                 ));
             }
             let entries = self.files.storage.list(&at.file).await.map_err(to_source_error)?;
@@ -149,7 +149,7 @@ impl FolderWalker<'_> {
                 entry.kind == StorageEntryKind::Other && !entry.name.starts_with('.')
             }) {
                 let reason =
-                    "It is a link, or neither a file nor a folder, and is not read".to_owned();
+                    "The entry is a symbolic link or a special file and was skipped".to_owned();
                 self.report_error(
                     &join(&at.file, &entry.name),
                     Err(SourceError::FolderUnreadable(reason)),
@@ -254,7 +254,8 @@ impl FolderWalker<'_> {
         }
         if unknown > 0 {
             let reason = format!(
-                "{unknown} files have mail in a form that is not read. Call single messages .eml, or move by IMAP"
+                "{unknown} files contain mail in an unsupported format. Give single messages the \
+                 extension .eml, or migrate over IMAP"
             );
             self.report_error(&at.file, Err(SourceError::FolderUnreadable(reason)))?;
         }
@@ -268,7 +269,8 @@ impl FolderWalker<'_> {
         }
         for extension in unsupported {
             let reason =
-                "Such files are not read. Unpack archives, and export mail as mbox, .eml or .pst"
+                "This file type is not supported. Extract archives, and export mail as mbox, \
+                 .eml or .pst"
                     .to_owned();
             self.report_error(
                 &join(&at.file, &format!("*.{extension}")),
@@ -299,8 +301,8 @@ impl FolderWalker<'_> {
             // A file with bare CR line endings is rejected, because all of it would be parsed as
             // one separator line.
             _ if head.starts_with(b"From ") && head.contains(&b'\r') && !head.contains(&b'\n') => {
-                let reason =
-                    "Its lines end with CR alone, as on old Macs. Save it with LF or CR LF";
+                let reason = "The file has CR line endings (classic Mac OS). Save it with LF or \
+                    CRLF line endings";
                 return Err(SourceError::FolderUnreadable(reason.into()));
             }
             Some(at) if mbox::is_gmail(&head[at..]) => {
@@ -332,7 +334,8 @@ impl FolderWalker<'_> {
             None if !is_known_mailbox => return Ok(detect::looks_like_mail(&head)),
             None if !head.trim_ascii().is_empty() => {
                 return Err(SourceError::FolderUnreadable(
-                    "This is no mbox: it does not begin with a line \"From …\"".into(),
+                    "The file is not in mbox format: it does not begin with a \"From …\" line"
+                        .into(),
                 ));
             }
             _ => self.add(

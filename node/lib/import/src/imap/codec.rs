@@ -147,7 +147,7 @@ impl Framer {
             let found = memchr::memchr(b'\n', rest);
             self.searched += found.map_or(rest.len(), |at| at + 1);
             if self.searched - self.literals > MAX_RESPONSE_TEXT {
-                return Err("the server sends a line without end");
+                return Err("the server sent a response line that is too long");
             }
             if found.is_none() {
                 return Ok(None);
@@ -162,7 +162,7 @@ impl Framer {
             {
                 self.literals = self.literals.saturating_add(length);
                 if self.literals > MAX_LITERAL {
-                    return Err("the server sends more than 256 MB in one piece");
+                    return Err("the server sent more than 256 MB in one response");
                 }
                 self.searched += length;
                 self.line_start = self.searched;

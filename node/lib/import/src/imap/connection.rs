@@ -37,15 +37,16 @@ pub(super) struct ImapConnection {
 }
 
 fn connection_lost(reason: impl std::fmt::Display) -> SourceError {
-    SourceError::Transient(format!("the line to the server has dropped: {reason}"))
+    SourceError::Transient(format!("the connection to the server was lost: {reason}"))
 }
 
 impl ImapConnection {
     /// Connects, sets up TLS as the account specifies, and authenticates.
     pub(super) async fn open(account: &ImapAccount) -> Result<Self, SourceError> {
         let (host, port) = (&account.host, account.port);
-        let timeout_message =
-            format!("{host} does not answer as IMAP at port {port}: check port and TLS");
+        let timeout_message = format!(
+            "{host} did not respond to IMAP on port {port} in time: check the port and the TLS mode"
+        );
         timeout(LOGIN_TIMEOUT, Self::connect_and_login(account))
             .await
             .map_err(|_| SourceError::Transient(timeout_message))?
@@ -65,7 +66,7 @@ impl ImapConnection {
             ImapResponse::StatusResponse(status) if status.kind == StatusKind::Ok => status.text,
             _ => {
                 return Err(SourceError::Permanent(format!(
-                    "{host} does not greet as IMAP: check the port"
+                    "{host} did not send an IMAP greeting: check the port"
                 )));
             }
         };
@@ -73,7 +74,8 @@ impl ImapConnection {
             if connection.execute(ImapCommand::new("STARTTLS"), |_| Ok(())).await?.kind
                 != StatusKind::Ok
             {
-                let reason = format!("{host} has no STARTTLS, so no password was sent: try TLS");
+                let reason =
+                    format!("{host} does not support STARTTLS, so no password was sent: try TLS");
                 return Err(SourceError::Permanent(reason));
             }
             // The connection state is created again, which discards everything that was received
@@ -190,11 +192,11 @@ impl ImapConnection {
             .open
             .remove(tag)
             .flatten()
-            .ok_or_else(|| connection_lost("an answer is missing"))?;
+            .ok_or_else(|| connection_lost("a command received no response"))?;
         if let Some(backoff) = end.backoff().filter(|_| end.kind != StatusKind::Ok) {
             sleep(backoff).await;
             return Err(SourceError::Transient(format!(
-                "the server refuses for now: {}",
+                "the server reported a temporary failure: {}",
                 end.text
             )));
         }
@@ -221,8 +223,10 @@ impl ImapConnection {
                 self.buffer.reserve(expected + READ_BUFFER_SIZE);
             }
             let read = timeout(IO_TIMEOUT, self.stream.read_buf(&mut self.buffer)).await;
-            if read.map_err(|_| connection_lost("it is silent"))?.map_err(connection_lost)? == 0 {
-                return Err(connection_lost("the server has closed it"));
+            if read.map_err(|_| connection_lost("the read timed out"))?.map_err(connection_lost)?
+                == 0
+            {
+                return Err(connection_lost("the server closed it"));
             }
         };
         match &response {

@@ -125,12 +125,11 @@ impl FolderTree {
         }
         let problem = (self.unparsed > 0).then(|| ImportProblem {
             subject: format!("{} folders", self.unparsed),
-            reason: "the server names them in a way that cannot be read".into(),
+            reason: "the server listed them with names that cannot be parsed".into(),
         });
         let none = self.listed.is_empty().then(|| ImportProblem {
-            subject: "all folders but INBOX".into(),
-            reason: "the server lists no folder at all: look at the mailbox with a mail program"
-                .into(),
+            subject: "all folders except INBOX".into(),
+            reason: "the server listed no folders: check the mailbox with a mail client".into(),
         });
         Listing { items, problems: problem.or(none).into_iter().collect() }
     }

@@ -72,7 +72,8 @@ impl ImapAccount {
                 vec![ImapCommand::sasl("PLAIN", &["\0", login, "\0", secret])]
             }
             LoginMethod::Password if has_capability("LOGINDISABLED") => {
-                let reason = "the server takes no password on this line: choose TLS or STARTTLS";
+                let reason = "the server does not accept passwords on this connection: choose \
+                    TLS or STARTTLS";
                 return Err(SourceError::Permanent(reason.into()));
             }
             LoginMethod::Password => {
@@ -105,7 +106,8 @@ impl ImapAccount {
         let detail = if is_echo { String::new() } else { format!(" ({})", status.text) };
         let (host, login) = (&self.host, &self.login);
         SourceError::Permanent(format!(
-            "{host} refuses the sign-on for {login}{detail}: check the name, the password and the way to sign on"
+            "{host} rejected the login of {login}{detail}: check the user name, the password and \
+             the authentication method"
         ))
     }
 }

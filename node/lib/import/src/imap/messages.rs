@@ -127,7 +127,7 @@ impl MessageList {
             } else {
                 "some messages".into()
             },
-            reason: format!("the server does not list them ({})", status.text),
+            reason: format!("the server did not list them ({})", status.text),
         });
         let included = self.entries.into_values().filter(|(_, is_excluded)| !is_excluded);
         Listing {
@@ -192,15 +192,16 @@ pub(super) fn fetch_result(
     };
     match body {
         Some(Some(bytes)) if is_exchange && is_placeholder(&bytes) => {
-            FetchResult::Unreadable("Exchange cannot hand it out as a message".into())
+            FetchResult::Unreadable("Exchange cannot convert the item to a mail message".into())
         }
         Some(Some(bytes)) if !bytes.is_empty() => FetchResult::Bytes(bytes),
-        Some(_) => FetchResult::Unreadable("the server hands out nothing for it".into()),
+        Some(_) => FetchResult::Unreadable("the server returned no content for the message".into()),
         None if status.kind == StatusKind::Ok || status.code("EXPUNGEISSUED").is_some() => {
             FetchResult::Gone
         }
-        None => {
-            FetchResult::Unreadable(format!("the server does not hand it out: {}", status.text))
-        }
+        None => FetchResult::Unreadable(format!(
+            "the server failed to return the message: {}",
+            status.text
+        )),
     }
 }

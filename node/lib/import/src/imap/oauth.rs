@@ -37,9 +37,10 @@ pub(super) async fn request_token(
     let (status, error) = (response.status(), granted.error.chars().take(60).collect::<String>());
     match status.as_u16() {
         200 if !granted.access_token.is_empty() => Ok(granted.access_token),
-        429 | 500.. => Err(SourceError::Transient(format!("{url} answers {status}"))),
+        429 | 500.. => Err(SourceError::Transient(format!("{url} responded with {status}"))),
         _ => Err(SourceError::Permanent(format!(
-            "{url} gives no token ({status}, {error}): check tenant, application and secret"
+            "{url} did not issue an access token ({status}, {error}): check the tenant ID, \
+             application ID and client secret"
         ))),
     }
 }

@@ -312,7 +312,7 @@ async fn each_administrator_login_method_works() {
         let folders = ImapSource::new(account(port, method)).folders().await;
         served.await.unwrap();
         let Listing { items, problems } = folders.unwrap();
-        assert_eq!((items[0].role, &*problems[0].subject), (FolderRole::Inbox, "all folders but INBOX"));
+        assert_eq!((items[0].role, &*problems[0].subject), (FolderRole::Inbox, "all folders except INBOX"));
     }
     let form = "grant_type=client_credentials&client_id=app&scope=a%2Fb&client_secret=canary%2D1";
     assert!(request.await.unwrap().ends_with(form));
@@ -325,12 +325,16 @@ async fn password_is_not_leaked_in_clear_text_or_errors() {
         (
             ImapSecurity::Starttls,
             "* OK\nC: STARTTLS\n$ BAD unknown\nnothing more".to_owned(),
-            "no STARTTLS",
+            "does not support STARTTLS",
         ),
-        (ImapSecurity::Starttls, "* PREAUTH\nnothing more".to_owned(), "does not greet"),
+        (
+            ImapSecurity::Starttls,
+            "* PREAUTH\nnothing more".to_owned(),
+            "did not send an IMAP greeting",
+        ),
         (ImapSecurity::None, format!("{}nothing more", greeting("LOGINDISABLED")), "choose TLS"),
         (ImapSecurity::None, format!("{login}\n$ NO [AUTHENTICATIONFAILED] Wrong."), "Wrong."),
-        (ImapSecurity::None, format!("{login}\n$ BAD what is {PASSWORD}"), "refuses the sign-on"),
+        (ImapSecurity::None, format!("{login}\n$ BAD what is {PASSWORD}"), "rejected the login"),
     ] {
         let (port, served) = server(vec![script]).await;
         let mut imap =

@@ -25,9 +25,12 @@ pub(crate) struct NfsConnection {
 
 pub(super) fn rpc_error(error: RpcError) -> StorageError {
     match error {
-        RpcError::Io(error) => StorageErrorKind::Unavailable.error(format!("the connection broke: {error}")),
+        RpcError::Io(error) => {
+            StorageErrorKind::Unavailable.error(format!("the NFS connection failed: {error}"))
+        }
         RpcError::Auth(reason) => StorageErrorKind::AccessDenied.error(format!(
-            "the server does not take the call ({reason:?}); it may want Kerberos, or a port below 1024"
+            "the NFS server rejected the request ({reason:?}); it may require Kerberos or a \
+             source port below 1024"
         )),
         error => StorageErrorKind::Failed.error(error.to_string()),
     }
@@ -50,7 +53,7 @@ fn check_status<T, E>(response: std::result::Result<Nfs3Result<T, E>, RpcError>)
         }
         _ => StorageErrorKind::Failed,
     };
-    Err(kind.error(format!("the server says {status:?}")))
+    Err(kind.error(format!("the NFS server returned {status:?}")))
 }
 
 fn dir_op_args(folder: &nfs_fh3, name: &str) -> n::diropargs3<'static> {
@@ -128,7 +131,9 @@ impl NfsConnection {
                 return Ok(all);
             }
             if page.cookie == before {
-                return Err(StorageErrorKind::Failed.error("the listing does not go on"));
+                return Err(StorageErrorKind::Failed.error(
+                    "the NFS directory listing failed: the server returned the same page again",
+                ));
             }
         }
     }
@@ -146,7 +151,9 @@ impl NfsConnection {
                 return Ok(content);
             }
             if chunk.data.is_empty() {
-                return Err(StorageErrorKind::Failed.error("the file does not go on"));
+                return Err(StorageErrorKind::Failed.error(
+                    "NFS read failed: the server returned 0 bytes before the end of the file",
+                ));
             }
         }
     }
@@ -195,7 +202,9 @@ impl NfsConnection {
             };
             let written = check_status(self.client.write(&request).await)?;
             if written.count == 0 {
-                return Err(StorageErrorKind::Full.error("the server takes no more"));
+                return Err(
+                    StorageErrorKind::Full.error("NFS write failed: the server accepted 0 bytes")
+                );
             }
             done += chunk.len().min(written.count as usize);
             verifiers.push(written.verf);
@@ -204,7 +213,9 @@ impl NfsConnection {
             check_status(self.client.commit(&n::COMMIT3args { file, offset: 0, count: 0 }).await)?;
         // A changed write verifier means that the server has lost uncommitted data.
         if verifiers.iter().any(|verifier| *verifier != committed.verf) {
-            return Err(StorageErrorKind::Unavailable.error("the server was restarted meanwhile"));
+            return Err(
+                StorageErrorKind::Unavailable.error("the NFS server restarted during the write")
+            );
         }
         Ok(())
     }

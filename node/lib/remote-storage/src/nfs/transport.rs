@@ -49,7 +49,7 @@ impl RpcTransport {
             let head = self.stream.read_u32().await?;
             let (from, length) = (record.len(), (head & !LAST_FRAGMENT) as usize);
             if from + length > MAX_RECORD {
-                return Err(io::Error::other("the answer is none of NFS"));
+                return Err(io::Error::other("the reply is too large to be an NFS reply"));
             }
             record.resize(from + length, 0);
             self.stream.read_exact(&mut record[from..]).await?;
