@@ -24,7 +24,7 @@ test("a blank node fetches the point that was chosen", async () => {
   await page.getByRole("textbox", { name: "Path" }).fill(need("POSTHOUSE_PLACE"));
   await page.getByLabel("Backup passphrase").fill("another passphrase");
   await press("Find restore points");
-  await page.getByText(/The passphrase does not open this backup/).waitFor();
+  await page.getByText(/The passphrase is incorrect for this backup/).waitFor();
   await page.getByLabel("Backup passphrase").fill(need("POSTHOUSE_PASSPHRASE"));
   await press("Find restore points");
   const points = page.getByRole("combobox", { name: "Restore point" });

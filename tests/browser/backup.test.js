@@ -56,7 +56,7 @@ test("what one node gives, a blank one takes", async () => {
   await page.getByRole("button", { name: "Restore now" }).click();
   await page.getByText("Select the backup file.").waitFor();
   await restore(page, file, "another passphrase");
-  await page.getByText(/The passphrase does not open this backup/).waitFor();
+  await page.getByText(/The passphrase is incorrect for this backup/).waitFor();
   await assertFits(page);
   await shot(page, "restore-refused");
   await restore(page, file, PASSPHRASE);

@@ -110,7 +110,7 @@ test("a kept mailbox is read, named by aliases, and has a user again", async () 
   await go(page, "Address lookup");
   await page.getByLabel("Address", { exact: true }).fill("sales@example.test");
   await button("Look up").click();
-  await page.getByText("anna@example.test: this user was removed").waitFor();
+  await page.getByText("anna@example.test: this user was deleted").waitFor();
   await go(page, "Aliases");
   await page.getByRole("row", { name: /sales@example.test.*delivers to a deleted user/ }).waitFor();
 

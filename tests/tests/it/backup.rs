@@ -86,7 +86,7 @@ fn interrupted_restore_leaves_a_blank_node() {
     node.stop().unwrap();
     node.wipe_data().unwrap();
     let (restored, text) = run(&node, &["backup", "restore"], &truncated);
-    assert!(!restored && text.contains("not copied, to its end"), "{text}");
+    assert!(!restored && text.contains("not written or copied completely"), "{text}");
     assert!(!node.data().join("restoring").exists());
     run_ok(&node, &["backup", "restore"], &complete);
 

@@ -44,7 +44,7 @@ fn failed_backup_is_reported_and_blank_node_restores_older_point() {
     fs::rename(target, moved_target).unwrap();
     assert!(run_failing(node, &["backup", "now"]).contains("no restore point was created"));
     let problems = node.json(["status"]).unwrap()["problems"].to_string();
-    assert!(problems.contains("has failed, and the last good one is of"), "{problems}");
+    assert!(problems.contains("failed, and the last successful backup was on"), "{problems}");
     wait(TIMEOUT, || {
         let inbox_ids =
             NodeEndpoint::for_node(&cluster, 1)?.imap("admin", TIMEOUT)?.message_ids("INBOX")?;

@@ -73,12 +73,12 @@ impl ChainVerifier {
         let number = stored.number;
         if !self.links_to(stored.link) {
             self.report_problem(format!(
-                "record {number} was changed, or one behind it was removed"
+                "record {number} was modified, or a later record was removed"
             ));
         }
         self.expected = record.as_ref().map(|record| record.previous);
         let Some(record) = record else {
-            return self.report_problem(format!("record {number} was changed"));
+            return self.report_problem(format!("record {number} was modified"));
         };
         if let RecordContent::Mail { body, .. } = record.content {
             if stored.message != Some(body) {
@@ -113,11 +113,11 @@ impl Archive {
             batch.into_iter().for_each(|row| chain.check_record(row));
         }
         if first <= 1 && !chain.links_to(volume.id.first_link()) {
-            chain.report_problem("records at its beginning were removed".into());
+            chain.report_problem("records were removed from the beginning of the volume".into());
         }
         for (number, _) in std::mem::take(&mut chain.unmatched_seals) {
             chain.report_problem(format!(
-                "the seal at record {number} is broken: it was cut off or written anew"
+                "the seal at record {number} is broken: the volume was truncated or rewritten"
             ));
         }
         let SealState { seal, erased: allowed, announced, .. } =
@@ -130,15 +130,17 @@ impl Archive {
             .map(|(number, _)| *number);
         if chain.erased > allowed {
             chain.report_problem(format!(
-                "{} messages were erased, only {allowed} by retention",
+                "{} messages were deleted, but the retention rules account for only {allowed}",
                 chain.erased
             ));
         } else if let Some(number) = forged {
-            chain.report_problem(format!("the erasure in record {number} is not of retention"));
+            chain.report_problem(format!(
+                "the deletion in record {number} was not made by a retention rule"
+            ));
         }
         if !chain.problems.is_empty() && self.has_erased_since(volume).await? {
             return Err(ArchiveError::Unavailable(
-                "retention is erasing from it: try again".into(),
+                "expired messages are being deleted from the volume: try again".into(),
             ));
         }
         Ok(chain)
@@ -174,7 +176,7 @@ impl Archive {
         let mut found = VerificationReport::default();
         let volume = match self.volume(id).await {
             Err(ArchiveError::NotFound) if !seals.is_empty() => {
-                found.problems.push("it was sealed, and no store has it".into());
+                found.problems.push("the volume was sealed, but no store contains it".into());
                 return Ok(found);
             }
             other => other?,
@@ -197,7 +199,7 @@ impl Archive {
                 }
                 Err(ArchiveError::NotFound) if self.has_erased_since(volume).await? => {}
                 Err(ArchiveError::Damaged(_) | ArchiveError::NotFound) => {
-                    found.problems.push(format!("message {} was changed", row.stored.number));
+                    found.problems.push(format!("message {} was modified", row.stored.number));
                 }
                 Err(error) => return Err(error),
             }

@@ -69,11 +69,13 @@ impl SearchQuery {
     pub(crate) fn validate(&self) -> Result<()> {
         if let Some((name, _)) = self.texts().iter().find(|(_, text)| text.len() > MAX_TERM_BYTES) {
             return Err(ArchiveError::Invalid(format!(
-                "{name} has at most {MAX_TERM_BYTES} bytes"
+                "the search field {name} must not be longer than {MAX_TERM_BYTES} bytes"
             )));
         }
         if self.words.split_whitespace().count() > MAX_WORDS {
-            return Err(ArchiveError::Invalid(format!("look for at most {MAX_WORDS} words")));
+            return Err(ArchiveError::Invalid(format!(
+                "a search can contain at most {MAX_WORDS} words"
+            )));
         }
         Ok(())
     }
@@ -165,7 +167,7 @@ impl<'a> VolumeSearch<'a> {
                 Response::Refused(refusal) if refusal.is_unfinished() => {}
                 Response::Refused(refusal) => {
                     return Err(ArchiveError::Unavailable(format!(
-                        "words are not found: {refusal}"
+                        "the full-text search failed: {refusal}"
                     )));
                 }
                 _ => return Err(unexpected_response()),
@@ -180,7 +182,9 @@ type SearchCursor = BTreeMap<MailboxId, Uid>;
 
 fn parse_cursor(text: &str) -> Result<SearchCursor> {
     let cursor: Option<SearchCursor> = text.split('.').map(parse_id).collect();
-    cursor.ok_or_else(|| ArchiveError::Invalid("this is no place in a search: begin anew".into()))
+    cursor.ok_or_else(|| {
+        ArchiveError::Invalid("the search cursor is invalid: start the search again".into())
+    })
 }
 
 impl ArchiveSearcher {
@@ -202,7 +206,7 @@ impl ArchiveSearcher {
     ) -> Result<SearchPage> {
         query.validate()?;
         let cursor = from.map(parse_cursor).transpose()?.unwrap_or_default();
-        let further = if from.is_some() { " (a further page)" } else { "" };
+        let further = if from.is_some() { " (next page)" } else { "" };
         self.audit(format!("searched the archive for {}{further}", query.describe())).await?;
         let (filter, limit) = (self.filter(query), limit.clamp(1, MAX_PAGE_SIZE));
         let newest = cursor.keys().map(|volume| volume.month()).max();
@@ -238,11 +242,8 @@ impl ArchiveSearcher {
         let (envelope, message) = self.archive.read_message(&volume, &row).await?;
         let sender = if envelope.sender.is_empty() { &envelope.author } else { &envelope.sender };
         let at = format_time(envelope.at);
-        self.audit(format!(
-            "read the message {} of the archive, from {sender:?} of {at}",
-            envelope.id
-        ))
-        .await?;
+        self.audit(format!("read archived message {} from {sender:?}, dated {at}", envelope.id))
+            .await?;
         Ok((envelope, message))
     }
 }
@@ -256,7 +257,7 @@ impl Archive {
     ) -> Result<(ArchivedMessage, Bytes)> {
         let id = message_id(volume.id, row.stored.number);
         let damaged =
-            |what| ArchiveError::Damaged(format!("the {what} {id} is missing or changed"));
+            |what| ArchiveError::Damaged(format!("{what} {id} is missing or was modified"));
         let record = row.record.as_ref().ok_or_else(|| damaged("record"))?;
         let (RecordContent::Mail { body, .. }, Some(envelope)) =
             (&record.content, ArchivedMessage::from_record(volume.id, record))

@@ -75,7 +75,7 @@ impl ArchiveSearcher {
     /// Logs the export and finds the messages to include.
     pub async fn export(&self, query: &SearchQuery) -> Result<ArchiveExport> {
         query.validate()?;
-        self.audit(format!("exports from the archive: {}", query.describe())).await?;
+        self.audit(format!("started an archive export of {}", query.describe())).await?;
         let (filter, mut found, mut count) = (self.filter(query), Vec::new(), 0);
         let volumes = self.archive.stores.volumes().await?;
         for volume in volumes.into_iter().filter(|volume| query.may_match(volume)) {
@@ -86,7 +86,8 @@ impl ArchiveSearcher {
                 count += rows.len() as u64;
                 if count > MAX_EXPORT_MESSAGES {
                     let text = format!(
-                        "these are more than {MAX_EXPORT_MESSAGES} messages: export a shorter time"
+                        "the export would contain more than {MAX_EXPORT_MESSAGES} messages: \
+                         choose a shorter period"
                     );
                     return Err(ArchiveError::Invalid(text));
                 }
@@ -165,7 +166,7 @@ impl ArchiveExport {
 }
 
 fn export_error(error: impl std::fmt::Display) -> ArchiveError {
-    ArchiveError::Unavailable(format!("the export broke off: {error}"))
+    ArchiveError::Unavailable(format!("the export failed: {error}"))
 }
 
 /// Compressed bytes that have not been sent yet.

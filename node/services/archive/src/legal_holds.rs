@@ -60,7 +60,7 @@ impl Hold {
 
 /// Returns all holds with their ids. A hold that cannot be parsed covers all mail.
 pub fn holds(directory: &Directory) -> Vec<(Uuid, Hold)> {
-    let unreadable = |_| Hold { reason: "it cannot be read".into(), ..Hold::default() };
+    let unreadable = |_| Hold { reason: "the legal hold cannot be read".into(), ..Hold::default() };
     let all = directory.scan::<Hold>(&[]).into_iter();
     all.map(|(id, hold)| (id, hold.unwrap_or_else(unreadable))).collect()
 }

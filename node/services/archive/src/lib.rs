@@ -55,7 +55,7 @@ pub enum ArchiveError {
     #[error(transparent)]
     Unreadable(#[from] UnreadableDocument),
     /// The object does not exist, or the caller may not access it.
-    #[error("there is no such thing in the archive")]
+    #[error("the item does not exist in the archive")]
     NotFound,
     /// The request is invalid.
     #[error("{0}")]

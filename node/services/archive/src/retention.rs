@@ -73,7 +73,7 @@ impl Archive {
                 if sealing.announced.insert(erasure_hash(&gaps)) {
                     sealing.erased += numbers.len() as u64;
                 }
-                let what = format!("retention erases {} messages", numbers.len());
+                let what = format!("deleting {} expired messages", numbers.len());
                 self.save_seal_state(volume.id, &sealing, &what).await?;
                 // The batch is checked again, because a legal hold may have been placed while the
                 // announcement was being written.

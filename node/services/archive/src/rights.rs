@@ -66,7 +66,7 @@ impl ArchiveSearcher {
     /// Writes an audit log entry. The entry is durable on a quorum when the call returns.
     pub(crate) async fn audit(&self, mut text: String) -> Result<()> {
         if self.actor != Actor::Account(self.account) {
-            text += &format!(" (with the right of {})", self.name());
+            text += &format!(" (using the permission of {})", self.name());
         }
         Ok(self.archive.directory.change(self.actor.clone(), Change::Audit(text)).await?)
     }

@@ -82,7 +82,7 @@ impl RecordCursor<'_> {
 }
 
 pub(crate) fn unexpected_response() -> ArchiveError {
-    ArchiveError::Unavailable("a store gave a wrong answer".into())
+    ArchiveError::Unavailable("a store returned an unexpected response".into())
 }
 
 impl Archive {
@@ -101,7 +101,7 @@ impl Archive {
         match self.stores.request_in(volume.store, request).await? {
             Response::Refused(Refusal::NotFound) if is_body => Err(ArchiveError::NotFound),
             Response::Refused(refusal) => Err(ArchiveError::Unavailable(format!(
-                "store {} does not answer for the archive of {}: {refusal}",
+                "store {} failed a request for the archive volume of {}: {refusal}",
                 volume.store.0,
                 volume.id.month()
             ))),

@@ -81,7 +81,7 @@ impl Archive {
     }
 
     pub(crate) async fn record_problem(&self, volume: MailboxId, problem: &str) -> Result<()> {
-        tracing::error!(target: "security", volume = %volume.0.simple(), "the archive is not what it was: {problem}");
+        tracing::error!(target: "security", volume = %volume.0.simple(), "archive verification failed: {problem}");
         let before = SealState::load(&self.directory, volume)?;
         if before.problem == problem {
             return Ok(());
@@ -110,7 +110,7 @@ impl Archive {
         }
         let seal = chain.newest_permanent.map(|(number, link)| Seal { number, hash: hex(&link.0) });
         let what = seal.as_ref().map_or_else(
-            || "it is in order again".to_owned(),
+            || "passed verification again".to_owned(),
             |seal| format!("sealed at record {}, {}", seal.number, seal.hash),
         );
         let state = SealState { seal, erased: before.erased, ..SealState::default() };

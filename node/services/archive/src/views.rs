@@ -121,7 +121,7 @@ impl OpenedMessage {
         let parsed = MessageParser::default().parse(message);
         let text = parsed.as_ref().and_then(|parsed| parsed.body_text(0)).unwrap_or_default();
         let parts = parsed.iter().flat_map(|parsed| parsed.attachments());
-        let names = parts.map(|part| part.attachment_name().unwrap_or("without a name").to_owned());
+        let names = parts.map(|part| part.attachment_name().unwrap_or("(no name)").to_owned());
         Self {
             envelope,
             text: text.chars().take(MAX_TEXT_CHARS).collect(),

@@ -9,28 +9,28 @@ pub enum BackupError {
     #[error(transparent)]
     Unreadable(#[from] UnreadableDocument),
     /// The input does not start with a backup header.
-    #[error("this is no backup of Posthouse")]
+    #[error("the file is not a Posthouse backup")]
     NotABackup,
     /// The first chunk cannot be decrypted.
-    #[error("the passphrase does not open this backup")]
+    #[error("the passphrase is incorrect for this backup")]
     WrongPassphrase,
     /// A later chunk cannot be decrypted or decoded. The value is the offset of its first byte.
-    #[error("the backup is damaged at byte {0}: take another copy of it")]
+    #[error("the backup is damaged at byte {0}: use another copy")]
     Damaged(u64),
     /// The final chunk is missing.
-    #[error("the backup has no end: it was not written, or not copied, to its end")]
+    #[error("the backup is truncated: it was not written or copied completely")]
     Truncated,
     /// A newer release created the backup.
-    #[error("the backup was made by a newer program: restore it with that one")]
+    #[error("the backup was created by a newer release: restore it with that release")]
     NewerFormat,
     /// A store or the directory is unavailable. The caller can retry later.
     #[error("{0}")]
     Unavailable(String),
     /// A file could not be read or written.
-    #[error("storage failed: {0}")]
+    #[error("storage error: {0}")]
     Storage(String),
     /// The receiver of the backup data has been dropped.
-    #[error("nobody takes the backup any more")]
+    #[error("the receiver stopped reading the backup")]
     Stopped,
     /// The backup target returned an error.
     #[error(transparent)]
@@ -45,17 +45,19 @@ pub enum BackupError {
     #[error("{1}")]
     Invalid(&'static str, String),
     /// The backup target holds no repository.
-    #[error("there are no backups at this place: check the path")]
+    #[error("the backup destination contains no backups: check the path")]
     NoRepository,
     /// The backup target holds the repository of another plan.
-    #[error("other backups lie at this place: give each plan a folder of its own")]
+    #[error(
+        "the backup destination contains other backups: use a separate folder for each backup job"
+    )]
     DifferentRepository,
     /// Another cluster writes to the repository: either this cluster was restored from it, or it
     /// was restored from this cluster.
-    #[error("another cluster writes its backups to this place")]
+    #[error("another cluster writes its backups to this destination")]
     OwnedByOtherCluster,
     /// Another node has started a run of the same plan.
-    #[error("another node has gone on with this backup")]
+    #[error("another node has taken over this backup run")]
     Fenced,
 }
 

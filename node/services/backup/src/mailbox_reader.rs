@@ -144,7 +144,7 @@ impl<'a> MailboxReader<'a> {
     async fn export(&self, what: ExportRequest) -> ReadResult<ExportResponse> {
         Ok(match self.request(Request::Export(what)).await? {
             Ok(Response::Exported(exported)) => Ok(exported),
-            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
             Err(not_found) => Err(not_found),
         })
     }
@@ -155,7 +155,7 @@ impl<'a> MailboxReader<'a> {
     ) -> Result<Option<(MailboxState, Vec<FolderState>)>, BackupError> {
         match self.export(ExportRequest::Mailbox { mailbox: self.mailbox }).await? {
             Ok(ExportResponse::Mailbox { state, folders }) => Ok(Some((state, folders))),
-            Ok(_) => Err(unavailable("an answer of another kind")),
+            Ok(_) => Err(unavailable("the store returned an unexpected response")),
             Err(NotFound) => Ok(None),
         }
     }
@@ -199,7 +199,7 @@ impl<'a> MailboxReader<'a> {
                 return Ok(Some(MailboxSnapshot { state, folders }));
             }
         }
-        Err(unavailable("it changes all the time"))
+        Err(unavailable("it kept changing while it was being read"))
     }
 
     /// Reads the items of a folder that changed since the last pass.
@@ -209,7 +209,7 @@ impl<'a> MailboxReader<'a> {
             let after = known.until;
             let items = match self.export(ExportRequest::Items { mailbox, folder, after }).await? {
                 Ok(ExportResponse::Items(items)) => items,
-                Ok(_) => return Err(unavailable("an answer of another kind")),
+                Ok(_) => return Err(unavailable("the store returned an unexpected response")),
                 Err(not_found) => return Ok(Err(not_found)),
             };
             let Some(last) = items.last() else { break };
@@ -222,7 +222,7 @@ impl<'a> MailboxReader<'a> {
         }
         let existing = match self.request(Request::Uids { mailbox, folder }).await? {
             Ok(Response::Uids { uids, .. }) => uids,
-            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
             Err(not_found) => return Ok(Err(not_found)),
         };
         known.items.retain(|uid, _| existing.contains(*uid));
@@ -245,7 +245,7 @@ impl<'a> MailboxReader<'a> {
         while has_more {
             let rows = match self.export(ExportRequest::Objects { mailbox, folder, after }).await? {
                 Ok(ExportResponse::Objects(rows)) => rows,
-                Ok(_) => return Err(unavailable("an answer of another kind")),
+                Ok(_) => return Err(unavailable("the store returned an unexpected response")),
                 Err(not_found) => return Ok(Err(not_found)),
             };
             let Some(last) = rows.last() else { break };
@@ -255,7 +255,7 @@ impl<'a> MailboxReader<'a> {
         }
         match self.export(ExportRequest::Properties { mailbox, folder }).await? {
             Ok(ExportResponse::Properties(properties)) => known.objects.properties = properties,
-            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
             Err(not_found) => return Ok(Err(not_found)),
         }
         Ok(Ok(()))
@@ -275,7 +275,7 @@ impl<'a> MailboxReader<'a> {
         let what = ExportRequest::Emails { mailbox, folder: folder.id, after: *after, upto };
         let emails = match self.export(what).await? {
             Ok(ExportResponse::Emails(emails)) => emails,
-            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
             Err(NotFound) => return Ok(None),
         };
         let Some(last) = emails.last() else { return Ok(None) };
@@ -301,7 +301,7 @@ impl<'a> MailboxReader<'a> {
                 *after = rows.last().map_or(*after, |row| row.number);
                 Ok((!rows.is_empty()).then_some(rows))
             }
-            Ok(_) => Err(unavailable("an answer of another kind")),
+            Ok(_) => Err(unavailable("the store returned an unexpected response")),
             Err(NotFound) => Ok(None),
         }
     }
@@ -338,7 +338,7 @@ impl<'a> MailboxReader<'a> {
         while let Some((body, response)) = responses.next().await {
             match response {
                 Ok(Ok(Response::Body(bytes))) => drop(found.insert(body, Message(bytes))),
-                Ok(Ok(_)) => return Err(unavailable("an answer of another kind")),
+                Ok(Ok(_)) => return Err(unavailable("the store returned an unexpected response")),
                 Ok(Err(NotFound)) => {}
                 Err(error @ BackupError::Storage(_)) => damaged = Some(error),
                 Err(error) => return Err(error),

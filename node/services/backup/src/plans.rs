@@ -95,7 +95,7 @@ impl BackupPlans {
     }
 
     pub(crate) fn plan(&self, id: Uuid) -> Result<BackupPlan> {
-        self.directory.get(id)?.ok_or(BackupError::NotFound("plan"))
+        self.directory.get(id)?.ok_or(BackupError::NotFound("backup job"))
     }
 
     /// Returns all plans, sorted by name.
@@ -114,23 +114,28 @@ impl BackupPlans {
     fn validate(&self, id: Uuid, input: &PlanInput) -> Result<()> {
         if self.directory.level() < MIN_LEVEL_BACKUP_PLANS {
             return Err(BackupError::unavailable(
-                "plans for backups need all nodes to have this release",
+                "backup jobs require all nodes to run this release",
             ));
         }
         let (name, others) = (input.name.trim(), self.all());
         let others: Vec<_> = others.iter().filter(|plan| plan.id != id).collect();
         let is_valid_name =
             (1..=64).contains(&name.chars().count()) && !name.contains(char::is_control);
-        reject_if("name", (!is_valid_name).then_some("a name has 1 to 64 characters"))?;
+        reject_if("name", (!is_valid_name).then_some("the name must have 1 to 64 characters"))?;
         let is_taken = others.iter().any(|plan| plan.name.eq_ignore_ascii_case(name));
-        reject_if("name", is_taken.then_some("another plan has this name"))?;
+        reject_if("name", is_taken.then_some("another backup job has this name"))?;
         reject_if(
             "name",
-            (others.len() >= MAX_PLANS).then(|| format!("there are at most {MAX_PLANS} plans")),
+            (others.len() >= MAX_PLANS)
+                .then(|| format!("at most {MAX_PLANS} backup jobs are allowed")),
         )?;
         reject_if("timetable", input.timetable.problem())?;
         reject_if("retention", input.retention.problem())?;
-        reject_if("rehearsal_days", (input.restore_test_days > 366).then_some("at most 366 days"))?;
+        reject_if(
+            "rehearsal_days",
+            (input.restore_test_days > 366)
+                .then_some("the restore test interval must not exceed 366 days"),
+        )?;
         reject_if("passphrase", input.passphrase.as_ref().and_then(|text| passphrase_problem(text)))
     }
 
@@ -179,9 +184,10 @@ impl BackupPlans {
             restore_test_days: input.restore_test_days,
             paused: input.paused,
         };
-        let mut text = format!("let the backups {:?} go to {}", plan.name, plan.location);
+        let mut text =
+            format!("saved the backup job {:?} with the destination {}", plan.name, plan.location);
         if previous.is_some() && passphrase.is_some() {
-            text.push_str(", under another passphrase");
+            text.push_str(", with a new passphrase");
         }
         if plan.paused && previous.is_some_and(|previous| !previous.paused) {
             self.change(actor.clone(), self.clear_requests(id)).await?;
@@ -207,7 +213,7 @@ impl BackupPlans {
     /// Removes a plan and stops its running job. The backups stay on the target.
     pub async fn remove(&self, actor: Actor, id: Uuid) -> Result<()> {
         if !self.directory.contains::<BackupPlan>(id) {
-            return Err(BackupError::NotFound("plan"));
+            return Err(BackupError::NotFound("backup job"));
         }
         let mut all = self.clear_state(id);
         all.push(Change::remove::<BackupPlan>(id));
@@ -216,8 +222,8 @@ impl BackupPlans {
 
     /// Requests a job, which starts immediately or after the running job.
     pub async fn request_job(&self, actor: Actor, id: Uuid, job: BackupJob) -> Result<PlanView> {
-        let what = if job == BackupJob::Backup { "backup" } else { "rehearsal" };
-        let text = format!("asked for a {what} by the plan {:?}", self.plan(id)?.name);
+        let what = if job == BackupJob::Backup { "backup" } else { "restore test" };
+        let text = format!("requested a {what} for the backup job {:?}", self.plan(id)?.name);
         self.change(actor, vec![self.request_change(id, job), Change::Audit(text)]).await?;
         self.view(id)
     }

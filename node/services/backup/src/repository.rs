@@ -137,7 +137,7 @@ impl Repository {
         if target.read_range(path, 0, content.len() as u64 + 1).await? != content {
             target.remove(path).await?;
             return Err(StorageErrorKind::Failed
-                .error(format!("{path} is not what was just written"))
+                .error(format!("{path} does not match the data that was just written"))
                 .into());
         }
         Ok(())

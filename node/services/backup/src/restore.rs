@@ -122,8 +122,10 @@ impl RestoreService {
         let jobs = self.jobs();
         if jobs.all().iter().filter(|job| jobs.state(job.id).is_active()).count() >= MAX_ACTIVE_JOBS
         {
-            let text =
-                format!("{MAX_ACTIVE_JOBS} restores are under way: wait for one, or cancel one");
+            let text = format!(
+                "{MAX_ACTIVE_JOBS} restores are already running: wait for one to finish, or \
+                 cancel one"
+            );
             return Err(BackupError::Unavailable(text));
         }
         let repository = self.plans.repository(request.plan)?;
@@ -150,7 +152,7 @@ impl RestoreService {
             what,
             cluster,
         };
-        let text = format!("asked for a preview of restoring {}", job.describe());
+        let text = format!("requested a preview of restoring {}", job.describe());
         jobs.put_audited(id, JobRecord::Job, &job, (by, text)).await?;
         self.get(id)
     }
@@ -168,10 +170,13 @@ impl RestoreService {
                 return Ok(view);
             }
             RestoreState::Previewing => {
-                return Err(invalid("id", "the preview is not ready: wait for it"));
+                return Err(invalid("id", "the preview is not ready yet: wait for it to finish"));
             }
             RestoreState::Failed | RestoreState::Cancelled => {
-                return Err(invalid("id", "this restore is over: ask for a new preview"));
+                return Err(invalid(
+                    "id",
+                    "this restore has failed or was cancelled: request a new preview",
+                ));
             }
         }
         if let (Some(mailbox), Some(preview)) = (job.order.to.or(job.order.mailbox), &view.preview)
@@ -181,7 +186,7 @@ impl RestoreService {
                 return Err(invalid("to", text));
             }
         }
-        let text = format!("began to restore {}", job.describe());
+        let text = format!("started restoring {}", job.describe());
         self.jobs().put_audited(id, JobRecord::Job, &job, (by.clone(), text)).await?;
         self.jobs().put_once(id, JobRecord::Started, &by).await?;
         self.get(id)
@@ -217,9 +222,8 @@ impl RestoreService {
         let target = RestoreTarget::new(&self.directory, &job.order, job.at, saved);
         let target = target.map_err(|text| invalid("to", text))?;
         let (from, to) = (browse::mailbox_label(saved), &target.address);
-        let text = format!(
-            "looked at senders and subjects of {from} in the preview of a restore for {to}"
-        );
+        let text =
+            format!("viewed senders and subjects of {from} in the preview of a restore to {to}");
         self.directory.change(by, Change::Audit(text)).await.map_err(BackupError::unavailable)?;
         let live = LiveMailbox::new(&self.stores, target.mailbox);
         let pairs = target.pairs(&repository, &live).await?;
@@ -266,16 +270,32 @@ fn validate(request: &RestoreRequest) -> Result<()> {
     let require =
         |condition: bool, field, text: &str| condition.then_some(()).ok_or(invalid(field, text));
     let RestoreRequest { domain, mailbox, folder, items, to, under, .. } = request;
-    require(domain.is_some() != mailbox.is_some(), "mailbox", "name either a mailbox or a domain")?;
-    require(mailbox.is_some() || folder.is_none(), "folder", "a folder needs its mailbox")?;
-    require(mailbox.is_some() || to.is_none(), "to", "only one mailbox can go to somebody else")?;
-    require(folder.is_some() || items.is_empty(), "items", "messages need their folder")?;
-    let many = format!("name at most {MAX_ITEMS} messages, or take the whole folder");
+    require(
+        domain.is_some() != mailbox.is_some(),
+        "mailbox",
+        "specify either a mailbox or a domain",
+    )?;
+    require(
+        mailbox.is_some() || folder.is_none(),
+        "folder",
+        "a folder can be specified only together with a mailbox",
+    )?;
+    require(
+        mailbox.is_some() || to.is_none(),
+        "to",
+        "only a single mailbox can be restored to another user",
+    )?;
+    require(
+        folder.is_some() || items.is_empty(),
+        "items",
+        "messages can be specified only together with their folder",
+    )?;
+    let many = format!("select at most {MAX_ITEMS} messages, or restore the whole folder");
     require(items.len() <= MAX_ITEMS, "items", &many)?;
     require(
         under.is_none() || request.way == RestoreMode::Beside,
         "under",
-        "it is only for restoring beside",
+        "a folder name can be specified only when restoring into a separate folder",
     )?;
     let is_valid_name = |name: &String| {
         (1..=200).contains(&name.len()) && !name.chars().any(|c| c == '/' || c.is_control())
@@ -283,6 +303,6 @@ fn validate(request: &RestoreRequest) -> Result<()> {
     require(
         under.as_ref().is_none_or(is_valid_name),
         "under",
-        "a name has 1 to 200 bytes, and no /",
+        "the folder name must have 1 to 200 bytes and must not contain /",
     )
 }

@@ -85,7 +85,7 @@ impl RestoreTest<'_> {
         let newest = summaries.last().ok_or(BackupError::NotFound("restore point"))?;
         let point = repository.point(newest.info.id).await?;
         self.report.point = Some(point.info.clone());
-        self.set_step("restoring on trial");
+        self.set_step("running a test restore");
         self.progress.lock().mailboxes = point.info.mailboxes;
         self.test_directory(&point).await?;
         self.test_mailboxes(&point).await?;
@@ -93,10 +93,11 @@ impl RestoreTest<'_> {
         if (saved.mailboxes, saved.messages, saved.bytes)
             != (restored.mailboxes, restored.messages, restored.bytes)
         {
-            let line = format!("{} of {} messages came back", restored.messages, saved.messages);
+            let line =
+                format!("{} of {} messages were restored", restored.messages, saved.messages);
             self.report.differences.insert(0, line);
         }
-        self.set_step("reading what older points have besides");
+        self.set_step("verifying the data of older restore points");
         let inventory = repository.inventory().await?;
         let needed: HashSet<_> =
             summaries.iter().flat_map(|summary| summary.packs.iter().copied()).collect();
@@ -161,7 +162,7 @@ impl RestoreTest<'_> {
                     Ok(list) => list,
                     Err(BackupError::MissingOrDamaged(_)) => {
                         self.repository.record_damage(mailbox.manifest.pack);
-                        self.report_difference(mailbox, "the list of its folders is lost");
+                        self.report_difference(mailbox, "the folder list is missing or damaged");
                         continue;
                     }
                     Err(error) => return Err(error),
@@ -211,7 +212,10 @@ impl RestoreTest<'_> {
         let required =
             3 * segments.map(|segment| segment.bytes).sum::<u64>() + 4 * Store::MIN_FREE_BYTES;
         if self.env.disk.free_space(self.scratch)? < required {
-            let text = format!("a rehearsal needs {} MB free in the data folder", required >> 20);
+            let text = format!(
+                "a restore test needs {} MB of free space in the data directory",
+                required >> 20
+            );
             return Err(BackupError::Storage(text));
         }
         let options = NodeOptions::standalone(NodeId(1), self.scratch.join("log"));
@@ -251,7 +255,7 @@ impl RestoreTest<'_> {
             let name = &state.folder.name;
             let found = restored.remove(&state.folder.id).filter(|one| one.0.folder.name == *name);
             let Some((_, Some(FolderChanges { mut items, objects, .. }))) = found else {
-                self.report_difference(mailbox, &format!("{name} has not come back"));
+                self.report_difference(mailbox, &format!("{name} was not restored"));
                 continue;
             };
             let objects: BTreeMap<_, _> = objects.rows.iter().map(|row| (row.uid, row)).collect();
@@ -277,17 +281,17 @@ impl RestoreTest<'_> {
                             self.report.messages += 1;
                             self.report.bytes += u64::from(item.size);
                         } else {
-                            self.report_difference(
-                                mailbox,
-                                &format!("{name}, number {}", item.uid),
-                            );
+                            self.report_difference(mailbox, &format!("{name}, item {}", item.uid));
                         }
                     }
                 }
                 self.progress.lock().bytes = self.report.bytes;
             }
             if !items.is_empty() {
-                self.report_difference(mailbox, &format!("{name} has more than was saved"));
+                self.report_difference(
+                    mailbox,
+                    &format!("{name} contains more items than were backed up"),
+                );
             }
         }
         Ok(())

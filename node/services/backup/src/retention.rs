@@ -34,7 +34,7 @@ impl BackupRetention {
     /// Returns the validation error, if any.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         (self.days > 366 || self.weeks > 260 || self.months > 240)
-            .then_some("at most 366 days, 260 weeks and 240 months are kept")
+            .then_some("backups can be kept for at most 366 days, 260 weeks and 240 months")
     }
 
     /// Returns the ids of the restore points to keep. `points` holds the id, time and completeness

@@ -79,14 +79,17 @@ pub(crate) async fn run(
     report: &mut BackupReport,
 ) -> Result<bool> {
     let cluster = options.parts.directory.cluster_id().unwrap_or_default();
-    options.progress.lock().step = "looking at the place".into();
+    options.progress.lock().step = "checking the backup destination".into();
     let wrapped = repository.newest_key(options.wrapped).await?;
     repository.check_owner(cluster).await?;
     // Expiry runs before anything is written, so that a shorter retention frees a full target.
     // Failures to delete are reported by the pruning after the backup.
     match expire_before_backup(repository, options).await {
         Ok(removed) => report.removed = removed,
-        Err(error) => tracing::debug!(target: "debug", %error, "no room is made before a backup"),
+        Err(error) => {
+            tracing::debug!(target: "debug", %error, "cannot delete expired restore points \
+                before the backup")
+        }
     }
     let token = repository.acquire_token(cluster, false).await?;
     for path in repository.ensure_key_files(&wrapped).await? {
@@ -212,7 +215,7 @@ impl BackupRun<'_> {
             let is_expected = !point.info.complete && self.damaged.contains(&pack);
             if !is_intact && !is_expected {
                 self.repository.record_damage(pack);
-                let text = format!("{} has gone while the backup was made", pack.display_path());
+                let text = format!("{} disappeared during the backup", pack.display_path());
                 return Err(BackupError::Unavailable(text));
             }
         }
@@ -220,7 +223,7 @@ impl BackupRun<'_> {
     }
 
     async fn finish(&mut self) -> Result<()> {
-        self.set_step("tidying up");
+        self.set_step("cleaning up");
         for pack in self.damaged.clone() {
             // A repair can leave a pack spread over extra files. They are merged, so that a listing
             // of the target is enough to detect the loss of one of the pack's files.
@@ -262,7 +265,7 @@ impl BackupRun<'_> {
             let done = match unavailable.contains(&source.store())
                 && !parts.stores.is_reachable(source.store())
             {
-                true => Err(BackupError::unavailable("its store does not answer")),
+                true => Err(BackupError::unavailable("the mailbox's store is not responding")),
                 false => self.save_mailbox(&source, &one.owner, before).await,
             };
             self.report.questions += source.requests.load(Ordering::Relaxed);

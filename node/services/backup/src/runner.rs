@@ -116,7 +116,7 @@ impl BackupRunner {
             () = self.watch(plan, &progress) => false,
         };
         if is_finished && let Err(error) = self.plans.save_state(plan.id, &state).await {
-            tracing::warn!(target: "warning", plan = plan.name, %error, "what came of a backup cannot be noted");
+            tracing::warn!(target: "warning", plan = plan.name, %error, "cannot save the result of the backup job");
             // Without a delay, the job would be repeated immediately.
             self.parts.env.clock.sleep(POLL_INTERVAL * 20).await;
         }
@@ -153,12 +153,23 @@ impl BackupRunner {
         state.foreign = done == Err(BackupError::OwnedByOtherCluster);
         match done {
             Ok(has_compacted) => {
-                tracing::info!(target: "operation", plan = plan.name, ?report, "a backup was made");
+                tracing::info!(
+                    target: "operation",
+                    plan = plan.name,
+                    point = report.point.as_ref().map_or(0, |point| point.id),
+                    read = report.read,
+                    sent = report.sent,
+                    stored = report.stored,
+                    removed = report.removed,
+                    missed = report.missed.join("; "),
+                    damaged = report.damaged.join("; "),
+                    "backup completed"
+                );
                 state.thinned = if has_compacted { began } else { state.thinned };
             }
             Err(BackupError::Fenced) if !self.is_leader() => return false,
             Err(error) => {
-                tracing::error!(target: "error", plan = plan.name, %error, "a backup has failed");
+                tracing::error!(target: "error", plan = plan.name, %error, "backup failed");
                 report.error = Some(error.to_string().chars().take(1000).collect());
             }
         }
@@ -218,10 +229,24 @@ impl BackupRunner {
             report.error.is_none() && report.damaged.is_empty() && report.differences.is_empty();
         match report.passed {
             true => {
-                tracing::info!(target: "operation", plan = plan.name, ?report, "a backup was rehearsed")
+                tracing::info!(
+                    target: "operation",
+                    plan = plan.name,
+                    mailboxes = report.mailboxes,
+                    messages = report.messages,
+                    bytes = report.bytes,
+                    "restore test passed"
+                )
             }
             false => {
-                tracing::error!(target: "error", plan = plan.name, ?report, "a rehearsal has failed")
+                tracing::error!(
+                    target: "error",
+                    plan = plan.name,
+                    error = report.error.as_deref().unwrap_or_default(),
+                    differences = report.differences.join("; "),
+                    damaged = report.damaged.join("; "),
+                    "restore test failed"
+                )
             }
         }
         state.restore_test = Some(report);

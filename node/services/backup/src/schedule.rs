@@ -39,11 +39,11 @@ impl BackupSchedule {
     /// Returns the validation error, if any.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         if self.time().is_none() {
-            return Some("a time is written as 01:00 or 23:30");
+            return Some("the time must have the form 01:00 or 23:30");
         }
         let are_days = self.weekdays.iter().all(|day| (1..=7).contains(day));
         (!are_days || !(1..=7).contains(&self.weekdays.len()))
-            .then_some("name one to seven days, from 1 for Monday to 7 for Sunday")
+            .then_some("specify one to seven weekdays, from 1 for Monday to 7 for Sunday")
     }
 
     /// Returns the first scheduled time after `after`. A time that daylight saving skips is moved

@@ -61,7 +61,8 @@ impl SourceRun<'_> {
         let is_too_much =
             (gone > 100 && gone * 2 > total) || (gone > SMALL_DELETION_LIMIT && gone == total);
         if is_too_much {
-            let reason = "they are gone there, but stay here: so many are not deleted by a move";
+            let reason = "they were deleted on the source server but are kept here: a migration \
+                does not delete this many items";
             self.run.tracker.report_warning("", &format!("{gone} of {total} {what}"), reason);
         }
         is_too_much

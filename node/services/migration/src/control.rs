@@ -107,7 +107,7 @@ fn validate_text(field: &'static str, text: &str) -> Result<(), MigrationError> 
     if text.len() > MAX_TEXT || text.contains(['\0', '\r', '\n']) {
         return Err(MigrationError::Invalid(
             field,
-            format!("a {field} is one line of {MAX_TEXT} bytes at most"),
+            format!("the {field} must be a single line of at most {MAX_TEXT} bytes"),
         ));
     }
     Ok(())
@@ -158,7 +158,7 @@ impl Migrations {
         let before = id.map(|id| self.load_unfinished(id)).transpose()?;
         if before.is_none() && self.plans().len() >= MAX_PLANS {
             return Err(MigrationError::Conflict(format!(
-                "there are {MAX_PLANS} moves: remove an old one"
+                "the limit of {MAX_PLANS} migrations is reached: delete an old one"
             )));
         }
         let id = id.unwrap_or_else(Uuid::now_v7);
@@ -193,17 +193,20 @@ impl Migrations {
         let is_member = |id| self.directory.nodes().iter().any(|it| it.id == id && it.is_member());
         let addresses: HashSet<_> = settings.origins.iter().map(|it| it.address()).collect();
         let (field, reason) = if settings.name.trim().is_empty() {
-            ("name", "a move needs a name".to_owned())
+            ("name", "a migration requires a name".to_owned())
         } else if !(1..=MAX_ORIGINS).contains(&settings.origins.len()) {
-            ("origins", format!("a move has 1 to {MAX_ORIGINS} origins"))
+            ("origins", format!("a migration must have 1 to {MAX_ORIGINS} sources"))
         } else if let Some(reason) = settings.origins.iter().find_map(|it| it.validate().err()) {
             ("origins", reason)
         } else if addresses.len() < settings.origins.len() {
-            ("origins", "an origin is named twice".to_owned())
+            ("origins", "a source is listed twice".to_owned())
         } else if !(1..=32).contains(&settings.at_once) {
-            ("at_once", "1 to 32 people move at a time".to_owned())
+            ("at_once", "the number of concurrent users must be between 1 and 32".to_owned())
         } else if !(1..=10_080).contains(&settings.every_minutes) {
-            ("every_minutes", "runs are 1 to 10080 minutes apart".to_owned())
+            (
+                "every_minutes",
+                "the interval between runs must be between 1 and 10080 minutes".to_owned(),
+            )
         } else if settings.node.is_some_and(|id| !is_member(id)) {
             ("node", "there is no such node".to_owned())
         } else {
@@ -245,7 +248,7 @@ impl Migrations {
         if users.len() > MAX_USERS {
             return Err(MigrationError::Invalid(
                 "people",
-                format!("{MAX_USERS} people at once at most"),
+                format!("at most {MAX_USERS} users can be added in one request"),
             ));
         }
         let mut changes = Vec::new();
@@ -307,12 +310,12 @@ impl Migrations {
         let stored = self.load_unfinished(plan)?;
         let users = self.select_users(plan, accounts)?;
         let what = match job {
-            MigrationJob::Survey => "a survey",
-            MigrationJob::DryRun => "a rehearsal",
+            MigrationJob::Survey => "a connection test",
+            MigrationJob::DryRun => "a dry run",
             MigrationJob::Copy => "a run",
         };
         let (name, count) = (&stored.settings.name, users.len());
-        let line = format!("asked for {what} of the move {name} for {count} people");
+        let line = format!("requested {what} of the migration {name} for {count} users");
         let mut changes = vec![Change::Audit(line)];
         let request = RunRequest { id: Uuid::new_v4(), job };
         let to_change =
@@ -422,14 +425,16 @@ impl Migrations {
     }
 
     fn load_plan(&self, plan: Uuid) -> Result<StoredPlan, MigrationError> {
-        stored_plan(&self.directory, plan)?.ok_or(MigrationError::NotFound("move"))
+        stored_plan(&self.directory, plan)?.ok_or(MigrationError::NotFound("migration"))
     }
 
     /// Loads a migration, and fails if it is finished.
     fn load_unfinished(&self, plan: Uuid) -> Result<StoredPlan, MigrationError> {
         let stored = self.load_plan(plan)?;
         if stored.state == MigrationState::Finished {
-            return Err(MigrationError::Conflict("this move is finished: make a new one".into()));
+            return Err(MigrationError::Conflict(
+                "this migration is finished: create a new one".into(),
+            ));
         }
         Ok(stored)
     }
@@ -442,7 +447,7 @@ impl Migrations {
         let Some(accounts) = accounts else { return Ok(stored_users(&self.directory, plan)) };
         let found = |id: &Uuid| Some((*id, stored_user(&self.directory, plan, *id)?));
         let all: Option<_> = accounts.iter().map(found).collect();
-        all.ok_or(MigrationError::NotFound("person in this move"))
+        all.ok_or(MigrationError::NotFound("user in this migration"))
     }
 
     pub(crate) fn ledger_store(

@@ -65,7 +65,7 @@ pub enum ObjectFileError {
     #[error(transparent)]
     Invalid(#[from] InvalidObjectError),
     /// The document has too many objects. The values are the count and the limit.
-    #[error("there are {0} entries in this file, and {1} are the most")]
+    #[error("the file contains {0} entries, but the limit is {1}")]
     TooMany(usize, usize),
 }
 

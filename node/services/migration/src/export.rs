@@ -106,7 +106,7 @@ impl MailboxExport {
             if let Err(why) = self.write(ExportSink::new(self.packing, sender.clone())).await
                 && sender.send(Err(io::Error::other(why.to_string()))).await.is_ok()
             {
-                tracing::warn!(%why, "an export broke off");
+                tracing::warn!(%why, "mailbox export failed");
             }
         });
         receiver

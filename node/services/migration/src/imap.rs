@@ -81,18 +81,19 @@ impl ImapSettings<'_> {
             is_name(text) && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c))
         };
         let (is_valid, reason) = match self.login_method {
-            _ if self.port == 0 => (false, "the port is 1 to 65535"),
+            _ if self.port == 0 => (false, "the port must be between 1 and 65535"),
             MigrationLogin::Own | MigrationLogin::Kerio => (true, ""),
             MigrationLogin::Administrator { name } | MigrationLogin::Exchange { name } => {
-                (is_name(name), "the administrator needs a name")
+                (is_name(name), "the administrator's user name is required")
             }
             MigrationLogin::Master { name, separator } => (
                 is_name(name) && is_name(separator),
-                "the master user needs a name and a separator",
+                "the master user's name and separator are required",
             ),
-            MigrationLogin::Microsoft { tenant, client } => {
-                (is_id(tenant) && is_id(client), "tenant and application are given by their ids")
-            }
+            MigrationLogin::Microsoft { tenant, client } => (
+                is_id(tenant) && is_id(client),
+                "the tenant and the application must be specified by their IDs",
+            ),
         };
         if is_valid { Ok(()) } else { Err(reason.into()) }
     }
@@ -117,12 +118,12 @@ impl ImapSettings<'_> {
             }
         };
         let password = match self.login_method {
-            MigrationLogin::Own => {
-                credentials.user_password.ok_or("this person's password there is missing: enter it")
-            }
+            MigrationLogin::Own => credentials
+                .user_password
+                .ok_or("the user's password for the source server is missing: enter it"),
             _ => credentials
                 .administrator_password
-                .ok_or("the administrator's password there is missing: enter it"),
+                .ok_or("the administrator's password for the source server is missing: enter it"),
         };
         let password = password.map_err(|reason| SourceError::Permanent(reason.into()))?;
         let security = match self.security {

@@ -189,7 +189,9 @@ impl Ledger {
         }
         let message = to_message(&std::mem::take(&mut self.pending));
         if self.store.append(RECORDS_FOLDER, message).await? != self.next_uid {
-            return Err(RunError::Interrupted("another node has worked for this person".into()));
+            return Err(RunError::Interrupted(
+                "another node has migrated data for this user in the meantime".into(),
+            ));
         }
         self.next_uid += 1;
         Ok(())
@@ -227,7 +229,9 @@ impl LedgerStore {
                 uids.first().copied().map_or_else(unexpected_response, Ok)
             }
             Ok(_) => unexpected_response(),
-            Err(reason) => Err(RunError::Interrupted(format!("nothing can be noted: {reason}"))),
+            Err(reason) => {
+                Err(RunError::Interrupted(format!("the migration state cannot be saved: {reason}")))
+            }
         }
     }
 
@@ -236,8 +240,9 @@ impl LedgerStore {
         let Response::Body(bytes) = self.0.request(request).await? else {
             return unexpected_response();
         };
-        serde_json::from_slice(bytes.get(HEADER.len()..).unwrap_or_default())
-            .map_err(|error| RunError::Interrupted(format!("a note cannot be read: {error}")))
+        serde_json::from_slice(bytes.get(HEADER.len()..).unwrap_or_default()).map_err(|error| {
+            RunError::Interrupted(format!("the migration state cannot be read: {error}"))
+        })
     }
 
     /// Loads the ledger, and creates its mailbox if necessary.

@@ -100,8 +100,11 @@ pub(crate) async fn import(
         folders.iter().zip(map_names(folders, &by_use)).zip(special_uses(folders))
     {
         if mapped.is_adjusted {
-            let reason = format!("no folder can be called so here: it is {}", mapped.name);
-            run.tracker.report_warning(&display_name(folder), "its name", &reason);
+            let reason = format!(
+                "the name is not valid on this server, so the folder was renamed to {}",
+                mapped.name
+            );
+            run.tracker.report_warning(&display_name(folder), "the folder name", &reason);
         }
         let mut sync = FolderSync {
             folder,
@@ -173,7 +176,7 @@ impl<'a> MailImporter<'a> {
     ) -> Result<(), RunError> {
         let reason = match result {
             Err(RunError::Source(SourceError::FolderUnreadable(reason))) => reason,
-            Err(RunError::Refused(refusal)) => format!("it is not taken here: {refusal}"),
+            Err(RunError::Refused(refusal)) => format!("this server rejected it: {refusal}"),
             other => return other,
         };
         self.is_complete = false;
@@ -288,14 +291,17 @@ impl<'a> MailImporter<'a> {
         if sync.is_complete && !problems.is_empty() {
             tracker.report_problems(&folder, &problems);
         } else if fewer > 0 {
-            let reason = "they were listed, and then no more: they may have been deleted meanwhile";
+            let reason = "they disappeared from the source server's listing: they may have been \
+                deleted in the meantime";
             tracker.report_missing(&folder, &format!("{fewer} messages"), reason);
         }
         self.is_complete &= problems.is_empty() && fewer == 0;
         let limit = self.source_run.run.max_message_size;
         for entry in entries.extract_if(.., |entry| entry.size > limit) {
-            let reason =
-                format!("messages have {limit} bytes at most: raise smtp.max_message_bytes");
+            let reason = format!(
+                "the message exceeds the size limit of {limit} bytes: increase \
+                 smtp.max_message_bytes"
+            );
             self.fail(sync, &entry, &reason);
             self.source_run.run.tracker.add_processed(sync.folder, &[entry]);
         }

@@ -61,7 +61,7 @@ fn resource_name(ident: &str, is_card: bool) -> String {
 fn parse_item(fetched: FetchResult, is_cards: bool, is_server: bool) -> ParsedItem {
     let text = match fetched {
         FetchResult::Bytes(text) => text,
-        FetchResult::Gone => return Err("it was listed, but not handed out".into()),
+        FetchResult::Gone => return Err("the source listed the item but did not return it".into()),
         FetchResult::Unreadable(reason) => return Err(reason),
     };
     let single = (is_server && !is_cards).then(|| entries::parse_single_object(text.to_vec()));
@@ -114,7 +114,7 @@ pub(crate) async fn import(
                 continue;
             }
             Err(RunError::Source(SourceError::FolderUnreadable(reason))) => reason,
-            Err(RunError::Refused(refusal)) => format!("it is not taken here: {refusal}"),
+            Err(RunError::Refused(refusal)) => format!("this server rejected it: {refusal}"),
             Err(other) => return Err(other),
         };
         importer.is_complete = false;
@@ -218,7 +218,7 @@ impl ObjectImporter<'_> {
                     }
                     Some(Refusal::OverQuota(_)) => RemainingQuota::FULL_MESSAGE.to_owned(),
                     Some(Refusal::PreconditionFailed | Refusal::UidConflict(_)) => {
-                        "another one has the same UID".into()
+                        "another item has the same UID".into()
                     }
                     Some(other) => other.to_string(),
                 };
@@ -339,7 +339,7 @@ impl ObjectImporter<'_> {
         run.tracker.report_warning(
             &display_name(sync.folder),
             &object.label,
-            "it differs there: the one here stays",
+            "the item differs on the source server: the version on this server is kept",
         );
         Ok(None)
     }

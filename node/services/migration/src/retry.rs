@@ -89,7 +89,8 @@ impl RetryingSource {
             let size =
                 |it: &FetchResult| if let FetchResult::Bytes(bytes) = it { bytes.len() } else { 0 };
             if all.iter().map(size).sum::<usize>() > MAX_BUFFERED_BYTES {
-                let reason = "messages before it are far larger than the server said: run again";
+                let reason = "earlier messages were much larger than the server reported: run \
+                    the migration again";
                 all.resize(entries.len(), FetchResult::Unreadable(reason.into()));
                 break;
             }
@@ -101,7 +102,7 @@ impl RetryingSource {
                 }
                 Ok(_) => {
                     return Err(SourceError::FolderUnreadable(
-                        "it does not answer for each entry".into(),
+                        "the source did not return a result for every item".into(),
                     ));
                 }
                 Err(SourceError::Transient(reason)) => reason,

@@ -84,7 +84,7 @@ struct ActiveRun {
 }
 
 /// The actor name for the administrative and mailbox audit logs.
-const ACTOR_NAME: &str = "move from elsewhere";
+const ACTOR_NAME: &str = "migration";
 
 fn actor() -> Actor {
     Actor::System(ACTOR_NAME.into())
@@ -349,7 +349,7 @@ impl MigrationScheduler {
         stored.progress = run.tracker.progress.lock().clone();
         stored.progress.failure = result.as_ref().err().map(RunError::to_string);
         if let Err(RunError::Interrupted(why)) = &result {
-            tracing::info!(target: "debug", why, "a run of a move begins again");
+            tracing::info!(target: "debug", why, "migration run interrupted; restarting");
             let _ = migrations
                 .directory
                 .change(actor(), self.progress_change(id, account, &stored))
@@ -383,7 +383,7 @@ impl MigrationScheduler {
         }
         if let Err(error) = result {
             let login = &task.user.login;
-            tracing::warn!(target: "warning", "the move of {login} has failed: {error}");
+            tracing::warn!(target: "warning", "migration of {login} failed: {error}");
         }
         if task.job == MigrationJob::Copy {
             stored.tried = Some((now, config_fingerprint(&task.plan, &task.user)));

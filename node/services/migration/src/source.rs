@@ -127,10 +127,13 @@ impl MigrationSource {
                     Some(name) => {
                         (name.as_str(), credentials.administrator_password, "the administrator's")
                     }
-                    None => (credentials.login, credentials.user_password, "this person's"),
+                    None => (credentials.login, credentials.user_password, "the user's"),
                 };
-                let missing =
-                    || SourceError::Permanent(format!("{of} password there is missing: enter it"));
+                let missing = || {
+                    SourceError::Permanent(format!(
+                        "{of} password for the source server is missing: enter it"
+                    ))
+                };
                 Ok(Box::new(DavSource::new(DavAccount {
                     urls: urls.clone(),
                     fingerprint: fingerprint.clone(),

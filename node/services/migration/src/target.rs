@@ -31,7 +31,7 @@ impl From<StoreError> for RunError {
 
 /// Returns the error for a store response that does not match the request.
 pub(crate) fn unexpected_response<T>() -> Result<T, RunError> {
-    Err(RunError::Interrupted("the store gave a wrong answer".into()))
+    Err(RunError::Interrupted("the store returned an unexpected response".into()))
 }
 
 /// Separates a refusal by the store from all other errors.
@@ -76,7 +76,7 @@ impl TargetMailbox {
                 Err(RunError::Interrupted(refusal.to_string()))
             }
             Response::Refused(Refusal::NoSuchMailbox(_)) if self.store.is_none() => {
-                Err(RunError::Interrupted("the mailbox here is not made yet".into()))
+                Err(RunError::Interrupted("the target mailbox has not been created yet".into()))
             }
             Response::Refused(refusal) => Err(RunError::Refused(refusal)),
             response => Ok(response),
@@ -149,7 +149,7 @@ pub(crate) struct RemainingQuota {
 
 impl RemainingQuota {
     pub(crate) const FULL_MESSAGE: &str =
-        "the mailbox here is full: raise its quota, and run again";
+        "the target mailbox is full: increase its quota and run the migration again";
 
     pub(crate) fn fits(self, size: u64) -> bool {
         self.items > 0 && size <= self.bytes

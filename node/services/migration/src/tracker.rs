@@ -31,7 +31,8 @@ pub(crate) fn display_name(folder: &SourceFolder) -> String {
 /// Describes an item whose content has not been read, so that an administrator can find it.
 pub(crate) fn describe_item(folder: &SourceFolder, entry: &SourceItem) -> String {
     let at = entry.received.and_then(|at| u64::try_from(at).ok());
-    let at = at.map(|at| format!(", of {}", posthouse_mime::format_date(at))).unwrap_or_default();
+    let at =
+        at.map(|at| format!(", received {}", posthouse_mime::format_date(at))).unwrap_or_default();
     let kind = if folder.role.is_mail() { "message" } else { "entry" };
     format!("{kind} {}{at}, {} bytes", entry.key, entry.size)
 }

@@ -19,10 +19,10 @@ pub enum RetentionError {
     #[error(transparent)]
     Directory(#[from] ChangeError),
     /// The named mailbox is on hold.
-    #[error("a hold lies on the mail of {0}")]
+    #[error("the mail of {0} is on legal hold")]
     OnHold(String),
     /// The named mailbox is being transferred to another user.
-    #[error("the mailbox of {0} is being given to another user")]
+    #[error("the mailbox of {0} is being transferred to another user")]
     TransferInProgress(String),
     /// The name of an invalid field, and the reason.
     #[error("{1}")]
@@ -44,7 +44,7 @@ impl RetentionError {
     pub(crate) fn from_response(response: Response) -> Self {
         match response {
             Response::Refused(refusal) => refusal.into(),
-            _ => StoreError::Damaged("the store gave a wrong answer".into()).into(),
+            _ => StoreError::Damaged("the store returned an unexpected response".into()).into(),
         }
     }
 }

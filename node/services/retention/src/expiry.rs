@@ -117,7 +117,7 @@ impl ExpiryRunner<'_> {
     /// Requests an immediate run from the node that applies the policies.
     pub async fn request_run(&self, actor: Actor) -> Result<ExpiryRun, RetentionError> {
         let requested = ExpiryRun { asked: true, ..self.last_run() };
-        let text = "asked for a clean-out by age".to_owned();
+        let text = "requested a run of the retention policies".to_owned();
         self.directory
             .change(actor, Change::All(vec![self.save_run(&requested), Change::Audit(text)]))
             .await?;
@@ -136,7 +136,7 @@ impl ExpiryRunner<'_> {
             }
             let actor = posthouse_store::Actor::server("clean-out");
             if let Err(error) = actor.scope(self.expire_mailbox(&account, &mut run)).await {
-                tracing::warn!(target: "warning", user = account.name, %error, "a mailbox is not cleaned out");
+                tracing::warn!(target: "warning", user = account.name, %error, "cannot apply the retention policy to a mailbox");
                 run.failed += 1;
             }
         }
@@ -148,7 +148,7 @@ impl ExpiryRunner<'_> {
             )));
         }
         self.directory
-            .change(Actor::System("clean-out by age".into()), Change::All(changes))
+            .change(Actor::System("retention policy".into()), Change::All(changes))
             .await?;
         Ok(run)
     }

@@ -91,7 +91,10 @@ pub async fn erase(
     // Once this audit entry is written, this node has applied all earlier directory changes, so the
     // second check below sees every hold.
     directory
-        .change(actor.clone(), Change::Audit(format!("erases the kept mailbox of {name}")))
+        .change(
+            actor.clone(),
+            Change::Audit(format!("requested the deletion of the retained mailbox of {name}")),
+        )
         .await?;
     check_not_held(directory, id, &name)?;
     directory.retained_mailbox(id)?.ok_or(Refusal::NoSuchMailbox(mailbox))?;
@@ -112,7 +115,8 @@ pub fn reattach_changes(directory: &Directory, id: AccountId, name: &str) -> Vec
         let granted = keys.filter(|key| key.ends_with(id.0.as_bytes()));
         changes.extend(granted.map(|key| Change::PutDocument { space, key, value: None }));
     }
-    changes.push(Change::Audit(format!("gave the kept mailbox of {name} to a new account")));
+    changes
+        .push(Change::Audit(format!("assigned the retained mailbox of {name} to a new account")));
     changes
 }
 
@@ -173,7 +177,7 @@ async fn find_orphans_in(
             let id = AccountId(mailbox.0);
             // Writing the audit entry brings this node's directory up to date, so the second check
             // below sees any account that was created in the meantime.
-            let actor = || Actor::System("mailboxes without a user".into());
+            let actor = || Actor::System("orphaned mailbox scan".into());
             let text =
                 format!("store {} has a mailbox without a user: {}", store.0, retained.label(id));
             directory.change(actor(), Change::Audit(text)).await?;

@@ -43,18 +43,20 @@ impl<R: Read + Seek> ExportReader<R> {
         let read = file.take(Store::MAX_MESSAGE as u64 + 1).read_to_end(&mut bytes);
         match read.map_err(|error| format!("{name} cannot be read: {error}"))? {
             0..=Store::MAX_MESSAGE => Ok(bytes),
-            _ => Err(format!("{name} is larger than any message")),
+            _ => Err(format!("{name} exceeds the maximum message size")),
         }
     }
 
     /// Reads a file, verifies its checksum and removes it from the checksum list.
     fn read_verified(&mut self, name: &str) -> Result<Vec<u8>, String> {
-        let sum =
-            self.sums.remove(name).ok_or_else(|| format!("{name} is not in {CHECKSUMS_FILE}"))?;
+        let sum = self
+            .sums
+            .remove(name)
+            .ok_or_else(|| format!("{name} is not listed in {CHECKSUMS_FILE}"))?;
         let bytes = self.read(name)?;
         match hex(digest(&SHA256, &bytes).as_ref()) == sum {
             true => Ok(bytes),
-            false => Err(format!("{name} was changed")),
+            false => Err(format!("{name} was modified")),
         }
     }
 
@@ -72,7 +74,7 @@ impl<R: Read + Seek> ExportReader<R> {
                 && name.ends_with(&format!("/{}", sidecar.envelope.id))
         };
         let sidecar = serde_json::from_slice(&sidecar).ok().filter(is_consistent);
-        let sidecar = sidecar.ok_or_else(|| format!("{name}.json does not fit its record"))?;
+        let sidecar = sidecar.ok_or_else(|| format!("{name}.json does not match its record"))?;
         match hex(&hash(&message).0) == sidecar.envelope.blake3 {
             true => Ok(()),
             false => Err(format!("{name}.eml is not the message that was archived")),
@@ -90,7 +92,7 @@ fn unhex(text: &str) -> Option<Vec<u8>> {
 pub fn verify_export(file: impl Read + Seek) -> io::Result<ExportVerification> {
     let mut files = ExportReader { zip: ZipArchive::new(file)?, sums: BTreeMap::new() };
     if files.zip.len() as u64 > 3 * MAX_EXPORT_MESSAGES {
-        return Err(io::Error::other("it has more files than any export"));
+        return Err(io::Error::other("the ZIP file contains more files than an export can have"));
     }
     let sums = files.read(CHECKSUMS_FILE).map_err(io::Error::other)?;
     let fingerprint = hex(digest(&SHA256, &sums).as_ref());
@@ -126,10 +128,14 @@ pub fn verify_export(file: impl Read + Seek) -> io::Result<ExportVerification> {
         Ok(metadata) if metadata.messages == names.len() as u64 => {
             found.problems.extend(metadata.problems)
         }
-        Ok(metadata) => found.problems.push(format!("it had {} messages", metadata.messages)),
+        Ok(metadata) => found
+            .problems
+            .push(format!("the export originally contained {} messages", metadata.messages)),
         Err(problem) => found.problems.push(problem),
     }
-    found.problems.extend(files.sums.keys().map(|name| format!("{name} belongs to no message")));
+    found
+        .problems
+        .extend(files.sums.keys().map(|name| format!("{name} does not belong to any message")));
     found.problems.truncate(MAX_PROBLEMS);
     Ok(found)
 }

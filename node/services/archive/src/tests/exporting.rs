@@ -15,7 +15,7 @@ type Files = BTreeMap<String, Vec<u8>>;
 
 async fn export(fixture: &ArchiveFixture, query: SearchQuery) -> Vec<u8> {
     let mut chunks = fixture.bob().export(&query).await.unwrap().stream();
-    assert!(fixture.audit().await.iter().any(|line| line.starts_with("exports from the archive")));
+    assert!(fixture.audit().await.iter().any(|line| line.starts_with("started an archive export")));
     let mut all = Vec::new();
     while let Some(chunk) = chunks.recv().await {
         all.extend(chunk.unwrap());
@@ -81,15 +81,15 @@ async fn export_contains_search_results_and_detects_tampering() {
         files.clone().into_iter().filter(|(name, _)| !names.contains(&name)).collect()
     };
     for (files, problem) in [
-        (changed(&eml, "first", "third"), "was changed"),
+        (changed(&eml, "first", "third"), "was modified"),
         (changed("more.eml", "", "text"), "was added"),
         (without(&[&eml]), "is missing"),
         (
             with_regenerated_checksums(changed(&eml, "first", "third")),
             "not the message that was archived",
         ),
-        (with_regenerated_checksums(changed(&json, "anna@", "bob@")), "does not fit its record"),
-        (with_regenerated_checksums(without(&[&eml, &json])), "it had 2 messages"),
+        (with_regenerated_checksums(changed(&json, "anna@", "bob@")), "does not match its record"),
+        (with_regenerated_checksums(without(&[&eml, &json])), "originally contained 2 messages"),
     ] {
         let found = verify_export(pack(&files)).unwrap().problems;
         assert!(found.len() == 1 && found[0].contains(problem), "{problem}: {found:?}");
@@ -117,7 +117,7 @@ async fn export_reports_damaged_message_and_includes_the_rest() {
         .unwrap();
     let found = verify_export(Cursor::new(export(&fixture, SearchQuery::default()).await)).unwrap();
     assert!(
-        found.messages == 1 && found.problems[0].ends_with("-1 is missing or changed"),
+        found.messages == 1 && found.problems[0].ends_with("-1 is missing or was modified"),
         "{found:?}"
     );
     fixture.shutdown().await;

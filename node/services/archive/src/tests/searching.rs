@@ -84,10 +84,10 @@ async fn search_right_is_per_user_and_domain_and_always_audited() {
     assert!(matches!(chen.read(&of_one.id).await, Err(ArchiveError::NotFound)));
     assert_eq!(chen.read(&of_two.id).await.unwrap().1, text("of two"));
     let lines = fixture.audit().await;
-    assert!(lines[0].starts_with(&format!("read the message {}", of_two.id)), "{lines:?}");
+    assert!(lines[0].starts_with(&format!("read archived message {}", of_two.id)), "{lines:?}");
     assert_eq!(
         lines[1],
-        "searched the archive for subject \"of\" (with the right of chen@two.test)"
+        "searched the archive for subject \"of\" (using the permission of chen@two.test)"
     );
 
     // The stores keep running, but the audit log is unavailable.

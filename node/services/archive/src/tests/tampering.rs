@@ -63,13 +63,16 @@ async fn removed_or_changed_rows_are_detected() {
     for (sql, problem) in [
         (
             format!("DELETE FROM items WHERE {RECORDS} AND uid = 4"),
-            "record 3 was changed, or one behind it",
+            "record 3 was modified, or a later record",
         ),
         (
             format!("DELETE FROM items WHERE {RECORDS} AND uid = 3"),
-            "record 1 was changed, or one behind it",
+            "record 1 was modified, or a later record",
         ),
-        (format!("DELETE FROM items WHERE {RECORDS} AND uid = 1"), "at its beginning"),
+        (
+            format!("DELETE FROM items WHERE {RECORDS} AND uid = 1"),
+            "from the beginning of the volume",
+        ),
         (
             format!("DELETE FROM items WHERE {RECORDS} AND uid = 7"),
             "the seal at record 7 is broken",
@@ -79,8 +82,8 @@ async fn removed_or_changed_rows_are_detected() {
             format!("UPDATE items SET body = 1 WHERE {MESSAGES} AND uid = 5"),
             "message 5 was removed or replaced",
         ),
-        (corrupt(RECORDS), "record 4 was changed"),
-        (corrupt(MESSAGES), "message 4 was changed"),
+        (corrupt(RECORDS), "record 4 was modified"),
+        (corrupt(MESSAGES), "message 4 was modified"),
     ] {
         assert_eq!(db.execute(&sql, []), Ok(1), "{sql}");
         let problems = fixture.problems().await;
@@ -94,7 +97,7 @@ async fn removed_or_changed_rows_are_detected() {
     let volume = fixture.volumes().await[0].id;
     db.execute("DELETE FROM mailboxes WHERE uuid = ?", [volume.0.as_bytes()]).unwrap();
     let gone = fixture.archive.verify(volume, 0, &[]).await.unwrap();
-    assert_eq!(gone.problems, ["it was sealed, and no store has it"]);
+    assert_eq!(gone.problems, ["the volume was sealed, but no store contains it"]);
     fixture.shutdown().await;
 }
 
@@ -149,7 +152,10 @@ async fn unannounced_erasure_is_detected() {
         "the record of an erasure stays"
     );
     fixture.archive.change(&volume, erase(4)).await.unwrap();
-    assert_eq!(fixture.problems().await, ["2 messages were erased, only 1 by retention"]);
+    assert_eq!(
+        fixture.problems().await,
+        ["2 messages were deleted, but the retention rules account for only 1"]
+    );
     fixture.shutdown().await;
 }
 
@@ -168,7 +174,10 @@ async fn gap_skipping_sealed_records_is_detected_and_not_sealed() {
     let sql = format!("DELETE FROM items WHERE {RECORDS} AND uid < 7");
     assert_eq!(fixture.database(1).execute(&sql, []), Ok(4));
 
-    assert_eq!(fixture.problems().await, ["the erasure in record 8 is not of retention"]);
+    assert_eq!(
+        fixture.problems().await,
+        ["the deletion in record 8 was not made by a retention rule"]
+    );
     fixture.run_maintenance(2).await;
     assert_eq!(SealState::load(&fixture.archive.directory, volume.id).unwrap().seal, before.seal);
     fixture.shutdown().await;

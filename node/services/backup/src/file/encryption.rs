@@ -34,14 +34,19 @@ const MIN_PASSPHRASE_CHARS: usize = 12;
 /// Returns the reason why a passphrase is unacceptable for a new backup, if any.
 pub fn passphrase_problem(passphrase: &str) -> Option<String> {
     (passphrase.chars().count() < MIN_PASSPHRASE_CHARS).then(|| {
-        format!("the passphrase of a backup has at least {MIN_PASSPHRASE_CHARS} characters: somebody who has the file can try as many as he likes")
+        format!(
+            "the backup passphrase must have at least {MIN_PASSPHRASE_CHARS} characters, \
+            because anyone who has the file can guess passphrases without limit"
+        )
     })
 }
 
 /// Derives the key from the passphrase. This makes three passes over 64 MiB and must not run on an
 /// async worker thread.
 pub(crate) fn derive_key(passphrase: &str, salt: &[u8]) -> Result<LessSafeKey, BackupError> {
-    let to_error = |error: &dyn std::fmt::Display| BackupError::Storage(format!("key: {error}"));
+    let to_error = |error: &dyn std::fmt::Display| {
+        BackupError::Storage(format!("key derivation failed: {error}"))
+    };
     let params = Params::new(MEMORY_KIB, PASSES, 1, None).map_err(|error| to_error(&error))?;
     let mut key = Zeroizing::new([0; 32]);
     Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
@@ -97,7 +102,7 @@ impl Encryptor {
     fn encrypt(&mut self, mut chunk: BytesMut, last: bool) -> Result<Bytes, BackupError> {
         let nonce = nonce(self.number, last);
         let tag = self.key.seal_in_place_separate_tag(nonce, Aad::from(MAGIC), &mut chunk);
-        let tag = tag.map_err(|_| BackupError::Storage("a piece cannot be encrypted".into()))?;
+        let tag = tag.map_err(|_| BackupError::Storage("a chunk cannot be encrypted".into()))?;
         self.number += 1;
         let length = (chunk.len() + tag.as_ref().len()) as u32;
         let mut sealed = BytesMut::with_capacity(4 + length as usize);

@@ -110,7 +110,7 @@ impl RecordProducer {
     }
 
     fn report_loss(&self, mailbox: &SavedMailbox, folder: &str, count: u64) {
-        self.lost.lock().push(format!("{}: {count} lost of {folder}", mailbox.owner.label()));
+        self.lost.lock().push(format!("{}: {count} lost from {folder}", mailbox.owner.label()));
     }
 
     async fn send_mailbox(&mut self, mailbox: &SavedMailbox, list: MailboxManifest) -> Result<()> {
@@ -141,7 +141,7 @@ impl RecordProducer {
                 Ok(rows) => self.send(BackupRecord::AuditLog(rows)).await?,
                 Err(BackupError::MissingOrDamaged(_)) => {
                     self.repository.record_damage(part.manifest.pack);
-                    self.report_loss(mailbox, "the parts of its trail", 1);
+                    self.report_loss(mailbox, "the segments of the mailbox audit log", 1);
                 }
                 Err(error) => return Err(error),
             }

@@ -43,7 +43,7 @@ impl<R: AsyncRead + Unpin + Send> RecordSource<R> {
     fn damage_error(&self) -> BackupError {
         match self {
             Self::File(reader) => reader.damage_error(),
-            Self::Point(_) => BackupError::storage("the restore point makes no sense"),
+            Self::Point(_) => BackupError::storage("the restore point is inconsistent"),
         }
     }
 }
@@ -178,7 +178,9 @@ async fn apply_step(store: Option<&Store>, step: MoveStep) -> Result<(), BackupE
     let Some(store) = store else { return Ok(()) };
     match store.request(Request::Moving(step)).await {
         Ok(Response::Done) => Ok(()),
-        Ok(other) => Err(BackupError::Storage(format!("a mailbox was not taken: {other:?}"))),
+        Ok(other) => {
+            Err(BackupError::Storage(format!("the store did not accept a mailbox: {other:?}")))
+        }
         Err(error) => Err(BackupError::Storage(error.to_string())),
     }
 }

@@ -42,9 +42,12 @@ impl BackupPlans {
         let (good, since) = match &state.last_good {
             Some(good) => (
                 good.id,
-                format!("the last good one is of {}", format_time(good.at).unwrap_or_default()),
+                format!(
+                    "the last successful backup was on {}",
+                    format_time(good.at).unwrap_or_default()
+                ),
             ),
-            None => (0, "there is no good one yet".to_owned()),
+            None => (0, "there is no successful backup yet".to_owned()),
         };
         let is_late = self
             .next_scheduled(plan, state)
@@ -53,33 +56,39 @@ impl BackupPlans {
             Some(_) if state.foreign => alert(
                 format!("foreign {good}"),
                 true,
-                "No backups are made",
+                "Backups are not running",
                 format!(
-                    "the backup {name:?} is not made: another cluster writes to {}",
+                    "the backup job {name:?} cannot run: another cluster writes to {}",
                     plan.location
                 ),
-                "If that cluster is gone for good, take the plan over on the page Backup. If this one is only a trial, pause the plan.",
+                "If that cluster is permanently out of service, take over the backup job under \
+                 System › Backup. If this cluster is only a test system, pause the job.",
             ),
             Some(BackupReport { error: Some(reason), .. }) => alert(
                 format!("failed {good}"),
                 true,
-                "A backup has failed",
-                format!("the backup {name:?} has failed, and {since}: {reason}"),
-                "Unless the plan is paused, it is tried again every 15 minutes and goes on where it stopped.",
+                "Backup failed",
+                format!("the backup job {name:?} failed, and {since}: {reason}"),
+                "Unless the job is paused, it is retried every 15 minutes and resumes where it \
+                 stopped.",
             ),
             Some(BackupReport { missed, .. }) => alert(
                 format!("incomplete {good}"),
                 true,
-                "A backup lacks something",
-                format!("the backup {name:?} lacks something, and {since}: {}", summarise(missed)),
-                "Look at the stores on the page Cluster. All other mail was saved.",
+                "Backup is incomplete",
+                format!(
+                    "the last backup of the job {name:?} is incomplete, and {since}: {}",
+                    summarise(missed)
+                ),
+                "Check the stores under System › Cluster. All other mail was backed up.",
             ),
             None if is_late && progress.is_none_or(|one| one.job != BackupJob::Backup) => alert(
                 format!("missing {good}"),
                 true,
-                "A backup is missing",
-                format!("the backup {name:?} was not made at its time, and {since}"),
-                "It is made up as soon as the cluster has a majority and no other plan runs.",
+                "Backup is overdue",
+                format!("the backup job {name:?} did not run at its scheduled time, and {since}"),
+                "The job runs as soon as the cluster has a quorum and no other backup job is \
+                 running.",
             ),
             None => return None,
         })
@@ -93,33 +102,39 @@ fn repository_alerts(name: &str, state: &PlanState, last: &BackupReport) -> Vec<
         all.push(alert(
             format!("damaged {}", blake3::hash(last.damaged.concat().as_bytes())),
             false,
-            "Files of a backup were missing or damaged",
+            "Backup files were missing or damaged",
             format!(
-                "files of the backup {name:?} were missing or damaged: {}",
+                "files of the backup job {name:?} were missing or damaged: {}",
                 summarise(&last.damaged)
             ),
-            "What the server still has was sent again; older restore points may lack what was deleted since. Check the disks there, and who can write to them.",
+            "Data that is still on the server was backed up again; older restore points may lack \
+             items that have since been deleted. Check the disks of the backup destination, and \
+             who has write access to it.",
         ));
     }
     if let Some(newest) = last.lacking.last() {
         all.push(alert(
             format!("lacking {newest}"),
             false,
-            "Older restore points lack files",
+            "Older restore points are incomplete",
             format!(
-                "{} older restore points of the backup {name:?} lack files",
+                "{} older restore points of the backup job {name:?} have missing files",
                 last.lacking.len()
             ),
-            "The rest of them can be restored. If you have a copy of the place, put the files back.",
+            "Their remaining data can be restored. If you have a copy of the backup destination, \
+             copy the missing files back.",
         ));
     }
     if let Some(reason) = &last.untidy {
         all.push(alert(
             format!("untidy {}", state.thinned.0),
             false,
-            "Old backups are not removed",
-            format!("the backup {name:?} was made, but old ones were not removed: {reason}"),
-            "The next run tries again. The plan's user needs the right to delete there.",
+            "Old backups were not deleted",
+            format!(
+                "the backup job {name:?} succeeded, but old backups were not deleted: {reason}"
+            ),
+            "The next run tries again. The job's account needs permission to delete files at the \
+             backup destination.",
         ));
     }
     all
@@ -133,13 +148,15 @@ fn restore_test_alert(name: &str, state: &PlanState) -> Option<BackupAlert> {
     Some(alert(
         format!("rehearsal {}", blake3::hash(what.concat().as_bytes())),
         !is_repaired,
-        "The rehearsal of a backup has failed",
-        format!("the rehearsal of the backup {name:?} has failed: {}", summarise(&what)),
+        "Restore test failed",
+        format!("the restore test of the backup job {name:?} failed: {}", summarise(&what)),
         match is_repaired {
             true => {
-                "A backup since has sent again what was damaged. Rehearse once more to be sure."
+                "A later backup has replaced the damaged data. Run another restore test to confirm."
             }
-            false => "The next backup sends again what is damaged. Rehearse once more after it.",
+            false => {
+                "The next backup replaces the damaged data. Run another restore test after it."
+            }
         },
     ))
 }

@@ -39,7 +39,7 @@ impl BackupPlans {
             (None, None) if location.needs_secret() => {
                 return Err(BackupError::Invalid(
                     "secret",
-                    "this place needs its password or secret key".into(),
+                    "the backup destination requires a password or secret key".into(),
                 ));
             }
             (None, None) => self.auth.seal(SECRET_CONTEXT, &[]),
@@ -49,7 +49,9 @@ impl BackupPlans {
     fn unseal(&self, context: &str, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>> {
         let secret = self.auth.unseal(context, sealed).map(Zeroizing::new);
         secret.ok_or_else(|| {
-            BackupError::storage("the secrets of the plan cannot be read: make it anew")
+            BackupError::storage(
+                "the credentials of the backup job cannot be decrypted: create the job again",
+            )
         })
     }
 
@@ -108,7 +110,10 @@ impl BackupPlans {
                 None => Repository::create(target, passphrase).await?,
             },
             (None, None) => {
-                return Err(BackupError::Invalid("passphrase", "a plan needs a passphrase".into()));
+                return Err(BackupError::Invalid(
+                    "passphrase",
+                    "a backup job requires a passphrase".into(),
+                ));
             }
         };
         match repository.check_owner(self.cluster_id()).await {

@@ -112,7 +112,7 @@ impl Repository {
             Ok(bytes) => Ok(Some(bytes)),
             Err(error) if error.kind == StorageErrorKind::NotFound => Ok(None),
             Err(error) if error.kind == StorageErrorKind::Failed => {
-                tracing::warn!(target: "warning", %error, "a file of a backup cannot be read");
+                tracing::warn!(target: "warning", %error, "cannot read a backup file");
                 self.record_damage(file.pack);
                 Ok(None)
             }

@@ -117,7 +117,7 @@ impl<'a> JobExecution<'a> {
             return report.problems.push(text);
         }
         report.more_problems += 1;
-        tracing::warn!(target: "warning", restore = %self.job.id, problem = text, "not restored");
+        tracing::warn!(target: "warning", restore = %self.job.id, problem = text, "restore problem");
     }
 
     /// Returns whether the step was completed before the job was resumed.
@@ -173,7 +173,10 @@ impl<'a> JobExecution<'a> {
         if self.is_preview {
             self.progress = RestoreProgress::default();
             if !point.info.complete && self.job.order.way == RestoreMode::Replace {
-                self.report_problem("this restore point is not whole: a mailbox that could not be read then is in it as it was earlier");
+                self.report_problem(
+                    "this restore point is incomplete: a mailbox that could not \
+                    be read during the backup is included in an earlier state",
+                );
             }
         }
         let mailboxes = target::mailboxes(point, &self.job.order);
@@ -228,7 +231,8 @@ impl<'a> JobExecution<'a> {
         let target = target.map_err(RestoreError::Mailbox)?;
         let absent = || {
             RestoreError::Mailbox(
-                "the mailbox was not there for the preview: ask for a new one".into(),
+                "the mailbox did not exist when the preview was created: request a new preview"
+                    .into(),
             )
         };
         let watermark = watermark.ok_or_else(absent)?;
@@ -242,7 +246,7 @@ impl<'a> JobExecution<'a> {
         if saved.fingerprint.is_none() {
             let owner = browse::mailbox_label(saved);
             self.report_problem(&format!(
-                "{owner}: not all of the mailbox could be read for this backup"
+                "{owner}: part of the mailbox could not be read for this backup"
             ));
         }
         let pairs = context.target.pairs(repository, &context.live).await?;
@@ -285,7 +289,8 @@ impl<'a> JobExecution<'a> {
         if skips_removal {
             let owner = browse::mailbox_label(saved);
             self.report_problem(&format!(
-                "{owner}: nothing goes to the bin, as not all comes back. Try another restore point"
+                "{owner}: no items are moved to recoverable items, because not everything can be \
+                 restored. Try another restore point"
             ));
             return Ok(());
         }
@@ -311,7 +316,8 @@ impl<'a> JobExecution<'a> {
         let SavedItem { subject, from, item, .. } = lost;
         let from = if from.is_empty() { String::new() } else { format!(" from {from}") };
         self.report_problem(&format!(
-            "{}, {}: number {} (\"{subject}\"{from}) is damaged in this backup. Try another restore point",
+            "{}, {}: item {} (\"{subject}\"{from}) is damaged in this backup. Try another \
+             restore point",
             context.target.address, pair.name, item.uid
         ));
     }
@@ -411,8 +417,9 @@ impl<'a> JobExecution<'a> {
             if self.is_preview || pending.is_empty() {
                 continue;
             }
-            let id =
-                id.ok_or_else(|| RestoreError::Folder("somebody has removed it meanwhile".into()))?;
+            let id = id.ok_or_else(|| {
+                RestoreError::Folder("the folder was deleted during the restore".into())
+            })?;
             let (started, mut done) = (self.now(), RestoreCounts::default());
             let put = write::FolderWriter { context, pair, folder: id, names: &names };
             let outcome = put.write_batch(self.job.id, step, pending, self.worker, &mut done).await;
@@ -445,7 +452,8 @@ impl<'a> JobExecution<'a> {
         // items, so the watermark does not protect them.
         let line = (context.target.saved.id.0, pair.path.as_str());
         if self.preview.as_ref().is_some_and(|preview| !preview.allows_removal(line, extra.len())) {
-            let reason = "it has more for the bin than the preview showed, so nothing goes there. Ask for a new preview";
+            let reason = "more items would be moved to recoverable items than the preview \
+                showed, so none were moved. Request a new preview";
             return Err(RestoreError::Folder(reason.into()));
         }
         let spans: Vec<_> = extra

@@ -33,9 +33,9 @@ impl RestoreJob {
     /// Describes the job for the audit log.
     pub(super) fn describe(&self) -> String {
         let mode = match self.order.way {
-            RestoreMode::Beside => "beside what is there",
-            RestoreMode::Missing => "only what is missing",
-            RestoreMode::Replace => "in place of what is there",
+            RestoreMode::Beside => "into a separate folder",
+            RestoreMode::Missing => "missing items only",
+            RestoreMode::Replace => "replacing the current content",
         };
         format!("{} from restore point {}, {mode}", self.what, self.order.point)
     }

@@ -26,10 +26,10 @@ pub(super) struct LiveMailbox<'a> {
     pub(super) mailbox: MailboxId,
 }
 
-const QUOTA_HINT: &str = "Raise its quota, or restore less or into another mailbox";
+const QUOTA_HINT: &str = "Increase its quota, restore fewer items, or restore into another mailbox";
 
 fn unexpected_response() -> RestoreError {
-    RestoreError::Transient("a store gave an answer of another kind".into())
+    RestoreError::Transient("a store returned an unexpected response".into())
 }
 
 /// Returns the path of a calendar or address book, as used by stores and restore points.
@@ -41,7 +41,7 @@ pub(super) fn object_path(kind: FolderKind, slug: &str) -> String {
 /// the whole mailbox.
 fn refusal_to_error(refusal: Refusal) -> RestoreError {
     match refusal {
-        Refusal::NoSuchMailbox(_) => RestoreError::Mailbox("there is no such mailbox now".into()),
+        Refusal::NoSuchMailbox(_) => RestoreError::Mailbox("the mailbox no longer exists".into()),
         Refusal::OverQuota(_) => {
             RestoreError::Mailbox(format!("the mailbox is full. {QUOTA_HINT}"))
         }
@@ -217,8 +217,9 @@ impl<'a> LiveMailbox<'a> {
         let bytes = bytes.map(|bytes| format!("{} MB", bytes.div_ceil(1 << 20)));
         let items = shortfall(quota.items, usage.items, incoming.added);
         let shortfall = bytes.or(items.map(|items| format!("{items} messages")));
-        Ok(shortfall
-            .map(|shortfall| format!("the mailbox lacks room for {shortfall}. {QUOTA_HINT}")))
+        Ok(shortfall.map(|shortfall| {
+            format!("the mailbox would exceed its quota by {shortfall}. {QUOTA_HINT}")
+        }))
     }
 }
 

@@ -68,7 +68,7 @@ impl RestoreWorker {
                     | RestoreError::Mailbox(error),
                 ) => error,
             };
-            tracing::warn!(target: "warning", error, "a restore does not get on; it is tried again");
+            tracing::warn!(target: "warning", error, "restore stalled; retrying");
             work.report_stall(error).await;
             clock.sleep(BACKOFF.delay(retries)).await;
             retries += 1;
@@ -107,7 +107,8 @@ impl RestoreWorker {
         let text = match &report.error {
             Some(error) => format!("could not restore {what}: {error}"),
             None => format!(
-                "restored {what}: {} added, {} changed, {} put into the bin, {problems} problems",
+                "restored {what}: {} added, {} changed, {} moved to recoverable items, \
+                 {problems} problems",
                 counts.added, counts.changed, counts.removed
             ),
         };

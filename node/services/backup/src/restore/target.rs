@@ -63,18 +63,25 @@ impl<'a> RestoreTarget<'a> {
         let is_same_mailbox = id.0 == saved.id.0;
         if directory.store_of(id).is_none() {
             return Err(match is_same_mailbox {
-                true => "this user was removed. Restore the mailbox into that of somebody else, or make the user again and name that one".into(),
-                false => "there is no such mailbox to restore into".into(),
+                true => "this user was deleted. Restore into another user's mailbox, or create \
+                    the user again and select the new user as the target"
+                    .into(),
+                false => "the target mailbox does not exist".into(),
             });
         }
         if request.way == RestoreMode::Replace && !is_same_mailbox {
             return Err(
-                "the mail of somebody else is not replaced: restore beside it, or what is missing"
+                "another user's mail cannot be replaced: restore into a separate folder, or \
+                 restore missing items only"
                     .into(),
             );
         }
         if request.way == RestoreMode::Replace && directory.recovery_days(id) == 0 {
-            return Err("the bin is switched off for this mailbox, so what is replaced would be lost: switch it on, or restore what is missing".into());
+            return Err(
+                "recoverable items are disabled for this mailbox, so replaced items would \
+                be lost: enable them, or restore missing items only"
+                    .into(),
+            );
         }
         let account = directory.account(id);
         let address = account.as_ref().and_then(|account| directory.address_of(account));
@@ -107,7 +114,10 @@ impl<'a> RestoreTarget<'a> {
             let wanted: HashSet<_> = self.request.items.iter().collect();
             if !wanted.is_empty() {
                 if self.items(repository, folder).await?.len() < wanted.len() {
-                    return Err(invalid("items", "the folder had no item of such a number"));
+                    return Err(invalid(
+                        "items",
+                        "a selected item does not exist in this folder of the restore point",
+                    ));
                 }
                 let word = if wanted.len() == 1 { "item" } else { "items" };
                 what = format!("{} {word} of {what}", wanted.len());

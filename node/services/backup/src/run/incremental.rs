@@ -89,8 +89,9 @@ impl BackupRun<'_> {
             }
         }
         let saved = self.save_changes(source, owner, MailboxManifest::default()).await?;
-        saved
-            .map_err(|BaselineMismatch| BackupError::unavailable("its lists contradict each other"))
+        saved.map_err(|BaselineMismatch| {
+            BackupError::unavailable("the mailbox's item lists are inconsistent")
+        })
     }
 
     fn has_damaged_pack(&self, packs: &[PackId]) -> bool {

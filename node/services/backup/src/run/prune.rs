@@ -65,7 +65,9 @@ impl PointCensus {
         expected.retain(|id| summaries.iter().all(|summary| summary.info.id != *id));
         for id in &expected {
             if repository.check_point(*id, false).await?.len() < 2 {
-                let text = format!("the place has points/{id}-*, but does not list it");
+                let text = format!(
+                    "the backup destination contains points/{id}-*, but omits it from listings"
+                );
                 return Err(StorageErrorKind::Failed.error(text).into());
             }
         }
@@ -178,7 +180,7 @@ impl BackupRun<'_> {
         let PointCensus { summaries, missing, .. } =
             PointCensus::take(self.repository, self.options, written).await?;
         if let Some(id) = missing.first() {
-            let text = format!("points/{id}-* has gone while the backup was made");
+            let text = format!("points/{id}-* disappeared during the backup");
             return Err(BackupError::Unavailable(text));
         }
         let Expiry { retained: summaries, removed, .. } =
@@ -211,7 +213,7 @@ impl BackupRun<'_> {
         let sizes = inventory.files().filter(|file| needed.contains(&file.pack));
         self.report.stored = sizes.map(|file| file.size).sum();
         if self.options.may_compact && self.report.removed > 0 {
-            self.set_step("making room");
+            self.set_step("reclaiming space");
             self.compact(&summaries).await?;
             self.report.stored =
                 self.repository.inventory().await?.files().map(|one| one.size).sum();

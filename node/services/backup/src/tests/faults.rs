@@ -108,7 +108,9 @@ async fn full_target_loses_nothing_and_shorter_retention_frees_space() {
     fixture.target.0.lock().capacity = Some(used + 120_000);
     take_bytes_written(&fixture, "bodies");
     for _ in 0..2 {
-        assert!(fixture.try_to_back_up().await.error.unwrap().contains("Make room there"));
+        assert!(
+            fixture.try_to_back_up().await.error.unwrap().contains("Free up space on the storage")
+        );
     }
     assert_eq!(saved_items(&fixture.repository(), first).await, then);
     keep_days(&fixture, 0).await;
@@ -185,7 +187,7 @@ async fn restore_test_detects_bit_flip_and_next_run_repairs_it() {
                     .unwrap();
             restore.read_directory(|_| Ok(())).await.unwrap();
             assert_eq!(restore.restore_mailboxes(None, &|_| {}).await.unwrap().messages, 2);
-            assert_eq!(restore.lost(), ["ben@example.test: 1 lost of INBOX"]);
+            assert_eq!(restore.lost(), ["ben@example.test: 1 lost from INBOX"]);
             let (out, mut chunks) = tokio::sync::mpsc::channel(64);
             let made = export_restore_point(
                 &fixture.repository().with_empty_cache(),
@@ -235,7 +237,7 @@ async fn run_writes_no_point_if_fenced_or_a_file_disappears() {
         files.retain(|there, _| *there != old || !path.starts_with("bodies/"));
         None
     });
-    for (hook, reason) in [(overtake, "another node"), (delete, "has gone while")] {
+    for (hook, reason) in [(overtake, "another node"), (delete, "disappeared during")] {
         fixture.append(anna, "INBOX", reason, 1000).await;
         fixture.target.0.lock().hook = Some(hook);
         let report = fixture.try_to_back_up().await;

@@ -31,7 +31,10 @@ async fn temporarily_missing_point_keeps_its_packs() {
     for unlisted in [&files, "points/"] {
         fixture.target.0.lock().unlisted = Some(unlisted.to_owned());
         let report = fixture.try_to_back_up().await;
-        assert!(report.error.is_some_and(|error| error.contains("does not list")), "{unlisted}");
+        assert!(
+            report.error.is_some_and(|error| error.contains("omits it from listings")),
+            "{unlisted}"
+        );
     }
     fixture.target.0.lock().unlisted = None;
 
@@ -45,7 +48,7 @@ async fn temporarily_missing_point_keeps_its_packs() {
         all.retain(|there, _| !(path.starts_with("points/") && there.starts_with(&files)));
         None
     }));
-    assert!(fixture.try_to_back_up().await.untidy.unwrap().contains("has gone while"));
+    assert!(fixture.try_to_back_up().await.untidy.unwrap().contains("disappeared during"));
     fixture.target.0.lock().files.extend(taken);
     assert_eq!(saved_items(&fixture.repository(), first).await, then);
 }

@@ -55,7 +55,7 @@ async fn week_long_target_outage_alerts_once_and_catches_up() {
 
     // No node runs the scheduled backup.
     fixture.advance_clock(DAY + 2 * HOUR);
-    assert_eq!(fixture.plans.alerts()[0].title, "A backup is missing");
+    assert_eq!(fixture.plans.alerts()[0].title, "Backup is overdue");
     fixture.plans.request_job(actor(), fixture.plan, crate::BackupJob::Backup).await.unwrap();
     fixture
         .plans

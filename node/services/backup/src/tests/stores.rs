@@ -121,7 +121,7 @@ async fn backup_includes_archive_and_tolerates_an_unavailable_store() {
     let view = fixture.view();
     assert_eq!(
         (view.last_good.unwrap().id, view.alerts[0].title.as_str()),
-        (first, "A backup lacks something")
+        (first, "Backup is incomplete")
     );
 
     fixture.fast_forward.store(false, std::sync::atomic::Ordering::Relaxed);

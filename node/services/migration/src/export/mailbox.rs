@@ -67,7 +67,7 @@ pub(super) async fn mail_folders(
 fn error_text(response: Response) -> String {
     match response {
         Response::Refused(refusal) => refusal.to_string(),
-        _ => "another answer than was asked for".to_owned(),
+        _ => "the store returned an unexpected response".to_owned(),
     }
 }
 
@@ -235,8 +235,10 @@ impl MailboxWriter<'_> {
         let (name, left) = keywords.file_name(received, item.uid, &flags);
         if !left.is_empty() {
             let (folder, left) = (&folder.name, left.join(" "));
-            self.notes +=
-                &format!("{folder}, {name}: the keywords {left}; a folder of a Maildir has 26\n");
+            self.notes += &format!(
+                "{folder}, {name}: the keywords {left} were omitted, because a Maildir folder \
+                 supports only 26\n"
+            );
         }
         Ok(self
             .sink

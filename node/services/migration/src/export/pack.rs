@@ -127,7 +127,10 @@ impl ExportSink {
         (self.zip, self.size) = (packing.await??, 0);
         drop(permit);
         let bytes = std::mem::take(&mut *self.packed.0.lock());
-        self.sender.send(Ok(bytes.into())).await.map_err(|_| io::Error::other("nobody takes it"))
+        self.sender
+            .send(Ok(bytes.into()))
+            .await
+            .map_err(|_| io::Error::other("the receiver stopped reading the export"))
     }
 }
 

@@ -217,9 +217,9 @@ fn truncated_stream_and_path_traversal_are_rejected() {
         unpacker.feed(text.as_bytes()).and_then(|()| unpacker.finish()).unwrap_err().to_string()
     };
     let file = "{\"file\":{\"path\":\"a\",\"time\":1,\"is_large\":false}}\n{\"bytes\":1}\nx";
-    assert!(unpack_error(file).contains("broke off"));
+    assert!(unpack_error(file).contains("is incomplete"));
     assert!(unpack_error(file).contains("exists"));
-    assert!(unpack_error("{\"folder\":\"a/../../out\"}\n").contains("leads out"));
+    assert!(unpack_error("{\"folder\":\"a/../../out\"}\n").contains("points outside"));
     assert!(!home.path().join("out").exists());
 }
 

@@ -42,7 +42,11 @@ impl Unpacker {
             let part;
             (part, bytes) = bytes.split_at(length);
             if self.remaining > 0 {
-                self.file.as_mut().ok_or_else(|| invalid("bytes of no file"))?.0.write_all(part)?;
+                self.file
+                    .as_mut()
+                    .ok_or_else(|| invalid("the export contains data outside of any file"))?
+                    .0
+                    .write_all(part)?;
                 self.remaining -= length;
                 continue;
             }
@@ -82,14 +86,15 @@ impl Unpacker {
     fn resolve(&self, path: &str) -> io::Result<PathBuf> {
         match Path::new(path).components().all(|part| matches!(part, Component::Normal(_))) {
             true => Ok(self.root.join(path)),
-            false => Err(invalid("a name leads out of the folder")),
+            false => Err(invalid("a file name points outside the target folder")),
         }
     }
 
     /// Syncs the files to disk and returns the summary. Fails if the stream was truncated.
     pub fn finish(self) -> io::Result<ExportSummary> {
-        let summary =
-            self.summary.ok_or_else(|| invalid("the export broke off: the node's log says why"))?;
+        let summary = self
+            .summary
+            .ok_or_else(|| invalid("the export is incomplete: see the node's log for the cause"))?;
         nix::unistd::syncfs(File::open(&self.root)?)?;
         Ok(summary)
     }

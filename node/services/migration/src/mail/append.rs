@@ -22,7 +22,7 @@ use crate::{
 
 /// The reason that is reported for an item that was listed but could not be fetched.
 pub(super) const GONE_REASON: &str =
-    "it was listed, but not handed out: it may have been deleted meanwhile";
+    "the source listed the message but did not return it: it may have been deleted in the meantime";
 
 /// A new message in the form in which it will be stored.
 #[derive(Clone)]
@@ -72,7 +72,7 @@ pub(crate) async fn recover(run: &MigrationRun, ledger: &mut Ledger) -> Result<(
 
 fn prepare(fetched: FetchResult) -> Result<(Message, ShortHash), String> {
     match fetched {
-        FetchResult::Bytes(bytes) if bytes.is_empty() => Err("it is empty".into()),
+        FetchResult::Bytes(bytes) if bytes.is_empty() => Err("the message is empty".into()),
         FetchResult::Bytes(bytes) => {
             let message = Message(bytes).as_stored();
             let hash = hash(&message.0);
@@ -142,7 +142,8 @@ impl MailImporter<'_> {
                 ));
             } else if self.quota.reserve(prepared.message.0.len() as u64) {
                 if store_flags(entry).keywords.len() < entry.flags.keywords.len() {
-                    let reason = "it comes without some keywords: they are too long or too many";
+                    let reason =
+                        "some keywords were omitted, because they are too long or too many";
                     tracker.report_warning(
                         &display_name(sync.folder),
                         &describe_item(sync.folder, entry),

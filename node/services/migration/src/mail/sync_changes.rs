@@ -173,7 +173,8 @@ impl MailImporter<'_> {
         });
         for (folder_key, count) in &emptied {
             let folder = self.mapped_folder(*folder_key).map_or("", |local| &local.name);
-            let reason = "they are gone there, but stay here: a last run empties no folder";
+            let reason = "they were deleted on the source server but are kept here: the final \
+                run never empties a folder";
             self.source_run.run.tracker.report_warning(
                 folder,
                 &format!("all {count} messages"),

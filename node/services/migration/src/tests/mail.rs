@@ -203,10 +203,10 @@ async fn folders_are_mapped_and_adjusted_names_are_reported() {
     expected.sort();
     assert_eq!(site.mail().await, expected);
     assert_eq!((progress.problems, report.remarks.len()), (0, 5), "{report:?}");
-    assert!(
-        format_remarks(&report, false)
-            .contains("a/b: its name: no folder can be called so here: it is a_b (2)")
-    );
+    assert!(format_remarks(&report, false).contains(
+        "a/b: the folder name: the name is not valid on this server, so the folder \
+                was renamed to a_b (2)"
+    ));
     let folders = site.target.mail_folders().await.unwrap();
     let subscribed = |name: &str| folders.iter().find(|it| it.name == name).unwrap().subscribed;
     assert!(subscribed("Werbung") && !subscribed("Hidden"));
@@ -245,7 +245,7 @@ async fn failed_messages_are_reported_and_retried() {
     );
     let (_, report) = site.execute(site.run(MigrationJob::DryRun, true), &source).await;
     for part in
-        ["Locked: the folder: dropped", "smtp.max_message_bytes", "is full", "message 2, of"]
+        ["Locked: the folder: dropped", "smtp.max_message_bytes", "is full", "message 2, received"]
     {
         assert!(format_remarks(&report, true).contains(part), "{part}: {report:?}");
     }
@@ -255,7 +255,7 @@ async fn failed_messages_are_reported_and_retried() {
     let (progress, report) = site.copy(&source).await;
     assert_eq!((progress.imported.messages, progress.problems), (6, 4), "{report:?}");
     assert!(
-        format_remarks(&report, true).contains("it is empty")
+        format_remarks(&report, true).contains("the message is empty")
             && format_remarks(&report, false).contains("keywords")
     );
     let (folder, uids) = site.locate("INBOX: nul").await;

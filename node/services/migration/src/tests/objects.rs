@@ -104,7 +104,7 @@ async fn objects_are_imported_verbatim_and_synced_without_invitations() {
     assert_eq!(found.keys().collect::<Vec<_>>(), expected);
     assert_eq!(found["Calendar: changed"].1.content.as_ref().unwrap(), &event("changed", "2"));
     assert_eq!(found["Calendar: mine"].1.content.as_ref().unwrap(), &event("mine", "here"));
-    assert!(report.remarks.iter().any(|it| it.why.contains("the one here stays")));
+    assert!(report.remarks.iter().any(|it| it.why.contains("the version on this server is kept")));
     let spool = site.request(|_| Request::Spool { after: SpoolId(0), limit: 10, due: None }).await;
     assert_eq!(spool, Response::Spool(Vec::new()));
 }

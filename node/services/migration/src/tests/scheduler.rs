@@ -138,7 +138,7 @@ async fn migration_lifecycle_survives_scheduler_restart() {
     let runner = start();
     all.start(actor(), plan).await.unwrap();
     let failure = wait_until(&is(MigrationActivity::Failed)).await.failure.unwrap();
-    assert!(failure.contains("refuses the sign-on for anna@example.test"), "{failure}");
+    assert!(failure.contains("rejected the login of anna@example.test"), "{failure}");
     assert!(all.progress(plan, account).is_stuck);
     assert_eq!(imap.logins.load(SeqCst), 1, "a wrong password is tried once");
     all.stop(actor(), plan).await.unwrap();

@@ -51,7 +51,7 @@ fn normalise_folder_name(name: &str) -> Result<String, RetentionError> {
     let mut levels: Vec<&str> = name.trim().trim_matches('/').split('/').collect();
     let is_bad = |level: &&str| level.is_empty() || level.contains(char::is_control);
     if name.len() > MAX_FOLDER_NAME_BYTES || levels.iter().any(is_bad) {
-        let text = "a folder is named with all its levels, such as Lists/News";
+        let text = "specify the full path of the folder, such as Lists/News";
         return Err(RetentionError::Invalid("folders", text.into()));
     }
     if let Some(first) = levels.first_mut().filter(|first| first.eq_ignore_ascii_case("inbox")) {
@@ -66,31 +66,48 @@ impl RetentionRules {
         let Self { bin: recoverable_items, junk, trash, sent, all, folders } = self;
         let bad = |field, text: String| Err(RetentionError::Invalid(field, text));
         if is_user_policy && recoverable_items.is_some() {
-            return bad("bin", "how long deleted items stay is set for a whole domain".into());
+            return bad(
+                "bin",
+                "the retention period of recoverable items can be set for a \
+                domain, but not for a user"
+                    .into(),
+            );
         }
         if recoverable_items > Some(RetentionPolicy::MAX_RECOVERY_DAYS) {
             return bad(
                 "bin",
-                format!("deleted items stay {} days at most", RetentionPolicy::MAX_RECOVERY_DAYS),
+                format!(
+                    "recoverable items can be kept for at most {} days",
+                    RetentionPolicy::MAX_RECOVERY_DAYS
+                ),
             );
         }
         if all.is_some_and(|days| (1..MIN_DAYS_ALL_FOLDERS).contains(&days)) {
             return bad(
                 "all",
-                format!("the rule for all folders takes at least {MIN_DAYS_ALL_FOLDERS} days"),
+                format!(
+                    "the retention period for all folders must be at least \
+                     {MIN_DAYS_ALL_FOLDERS} days"
+                ),
             );
         }
         if folders.len() > MAX_FOLDERS {
             return bad(
                 "folders",
-                format!("at most {MAX_FOLDERS} folders have a rule of their own"),
+                format!("at most {MAX_FOLDERS} folders can have their own retention period"),
             );
         }
         let named = folders.values().max().copied();
         let each =
             [("junk", junk), ("trash", trash), ("sent", sent), ("all", all), ("folders", named)];
         if let Some((field, _)) = each.into_iter().find(|(_, days)| *days > Some(MAX_DAYS)) {
-            return bad(field, format!("a rule has {MAX_DAYS} days at most; 0 is never"));
+            return bad(
+                field,
+                format!(
+                    "a retention period must not exceed {MAX_DAYS} days; 0 means that mail never \
+                     expires"
+                ),
+            );
         }
         let folders =
             folders.into_iter().map(|(name, days)| Ok((normalise_folder_name(&name)?, days)));

@@ -18,8 +18,8 @@ impl UndeliverableAddress {
     /// Returns the explanation for administrators.
     pub fn description(&self) -> &'static str {
         match self.retained {
-            Some(_) => "this user was removed; the mailbox is kept, and gets no mail",
-            None => "nobody has this address: it is misspelt, or its user was removed",
+            Some(_) => "this user was deleted; the mailbox is retained and receives no mail",
+            None => "no account has this address: it is misspelt, or its user was deleted",
         }
     }
 }

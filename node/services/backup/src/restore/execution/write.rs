@@ -115,7 +115,7 @@ pub(super) async fn create_folder(
     let created = live.folders().await?.into_iter().find(|one| one.path == pair.path);
     created
         .map(|one| one.id)
-        .ok_or_else(|| RestoreError::Folder("somebody has removed it meanwhile".into()))
+        .ok_or_else(|| RestoreError::Folder("the folder was deleted during the restore".into()))
 }
 
 /// Returns the resource names of the live objects.

@@ -114,7 +114,7 @@ async fn damaged_items_are_reported_and_the_rest_is_restored() {
     assert_eq!((done.state, change_counts(&done.report)), (RestoreState::Incomplete, [2, 0, 1]));
     let report = done.report.unwrap();
     let named =
-        "anna@example.test, Work: number 1 (\"erased\" from Ben <ben@example.net>) is damaged";
+        "anna@example.test, Work: item 1 (\"erased\" from Ben <ben@example.net>) is damaged";
     assert!(matches!(&report.problems[..], [one] if one.starts_with(named)), "{report:?}");
     let now: Vec<_> =
         fixture.snapshot(fixture.anna).await.into_iter().map(|one| (one.0, one.1)).collect();
@@ -151,7 +151,7 @@ async fn nothing_is_removed_if_a_folder_fails_to_restore() {
             .await;
     }
     assert_eq!((view.state, change_counts(&view.report)), (RestoreState::Incomplete, [1, 0, 0]));
-    assert!(view.report.unwrap().problems[1].contains("nothing goes to the bin"));
+    assert!(view.report.unwrap().problems[1].contains("no items are moved to recoverable items"));
     assert_eq!(
         (fixture.snapshot(fixture.anna).await, fixture.recoverable_hashes().await),
         (before, Vec::new())
@@ -176,6 +176,6 @@ async fn folder_moved_into_scope_after_preview_keeps_its_mail() {
 
     let done = fixture.finish(id).await;
     assert_eq!((done.state, change_counts(&done.report)), (RestoreState::Incomplete, [0, 0, 1]));
-    assert!(done.report.unwrap().problems[0].contains("Work/Private: it has more for the bin"));
+    assert!(done.report.unwrap().problems[0].contains("Work/Private: more items would be moved"));
     assert_eq!(fixture.recoverable_hashes().await, hashes([new_item("newer").message.0]));
 }

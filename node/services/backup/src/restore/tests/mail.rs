@@ -79,8 +79,7 @@ async fn replace_matches_preview_and_soft_deletes_extra_items() {
         "{:?}",
         fixture.restores.directory.search_audit_log(None, 100, |_| true).await.unwrap()
     );
-    for part in
-        ["asked for a preview", "looked at senders", "began to restore", "3 added, 1 changed"]
+    for part in ["requested a preview", "viewed senders", "started restoring", "3 added, 1 changed"]
     {
         assert!(audit.contains(part), "{part}: {audit}");
     }
@@ -164,7 +163,7 @@ async fn restores_domain_and_removed_user_into_another_mailbox() {
     assert_eq!((done.state, change_counts(&done.report)), (RestoreState::Incomplete, [2, 0, 0]));
     let problems = done.report.unwrap().problems;
     assert!(
-        matches!(&problems[..], [one] if one.starts_with("bob@example.test: this user was removed")),
+        matches!(&problems[..], [one] if one.starts_with("bob@example.test: this user was deleted")),
         "{problems:?}"
     );
     assert_eq!(
@@ -181,13 +180,13 @@ async fn restores_domain_and_removed_user_into_another_mailbox() {
         fixture
             .prepare_error(of_bob(None, RestoreMode::Beside))
             .await
-            .contains("make the user again")
+            .contains("create the user again")
     );
     assert!(
         fixture
             .prepare_error(of_bob(Some(chen), RestoreMode::Replace))
             .await
-            .contains("is not replaced")
+            .contains("cannot be replaced")
     );
     assert_eq!(fixture.restore(of_bob(Some(chen), RestoreMode::Beside)).await, [2, 0, 0]);
     assert!(fixture.snapshot(chen).await.last().unwrap().0.ends_with(" bob/INBOX"));
@@ -203,14 +202,14 @@ async fn invalid_requests_are_rejected_with_a_remedy() {
     let order = || fixture.restore_request(point, Some("Work"), RestoreMode::Beside);
     for (wrong, words) in [
         (RestoreRequest { point: point + 1, ..order() }, "no such restore point"),
-        (RestoreRequest { plan: Uuid::nil(), ..order() }, "no such plan"),
+        (RestoreRequest { plan: Uuid::nil(), ..order() }, "no such backup job"),
         (RestoreRequest { mailbox: Some(Uuid::nil()), ..order() }, "no such mailbox"),
-        (RestoreRequest { to: Some(Uuid::nil()), ..order() }, "no such mailbox to restore into"),
+        (RestoreRequest { to: Some(Uuid::nil()), ..order() }, "the target mailbox does not exist"),
         (RestoreRequest { domain: Some("example.test".into()), ..order() }, "either"),
         (RestoreRequest { folder: Some("Wor".into()), ..order() }, "no such folder"),
-        (RestoreRequest { items: vec![77], ..order() }, "no item"),
+        (RestoreRequest { items: vec![77], ..order() }, "item does not exist"),
         (RestoreRequest { items: vec![1; 1001], ..order() }, "at most 1000"),
-        (RestoreRequest { under: Some("a/b".into()), ..order() }, "no /"),
+        (RestoreRequest { under: Some("a/b".into()), ..order() }, "must not contain /"),
     ] {
         let refusal = fixture.prepare_error(wrong).await;
         assert!(refusal.contains(words), "{words}: {refusal}");
@@ -221,9 +220,12 @@ async fn invalid_requests_are_rejected_with_a_remedy() {
     };
     limit(10).await;
     let preview = fixture.preview(order()).await;
-    assert!(preview.preview.unwrap().problems[0].contains("lacks room for 3 messages. Raise"));
+    assert!(
+        preview.preview.unwrap().problems[0]
+            .contains("would exceed its quota by 3 messages. Increase")
+    );
     let refusal = fixture.restores.start(actor(), preview.id).await.unwrap_err();
-    assert!(refusal.to_string().contains("lacks room for 3 messages"), "{refusal}");
+    assert!(refusal.to_string().contains("would exceed its quota by 3 messages"), "{refusal}");
     // The mailbox reaches its quota after the restore has started.
     limit(13).await;
     fixture.restores.start(actor(), preview.id).await.unwrap();
