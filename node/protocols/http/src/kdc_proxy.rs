@@ -77,12 +77,14 @@ impl KdcProxy {
             return Err(StatusCode::TOO_MANY_REQUESTS);
         }
         let request = KdcRequest::decode(body).map_err(|error| {
-            tracing::warn!(target: "security", %address, %error, "refused by the KDC proxy");
+            tracing::warn!(target: "security", %address, %error, "KDC proxy: malformed request \
+                rejected");
             StatusCode::BAD_REQUEST
         })?;
         let source = self.source(request.realm.as_deref()).ok_or_else(|| {
             let realm = request.realm.as_deref().unwrap_or_default();
-            tracing::warn!(target: "security", %address, realm, "the KDC proxy knows no such realm");
+            tracing::warn!(target: "security", %address, realm, "KDC proxy: request for an \
+                unknown realm rejected");
             StatusCode::FORBIDDEN
         })?;
         let (total, per_address) = MAX_CONCURRENT_REQUESTS;
@@ -94,7 +96,8 @@ impl KdcProxy {
         };
         let exchange = send_to_kdc(&source, port, &request.message, MAX_KDC_MESSAGE);
         let Ok(result) = tokio::time::timeout(KDC_TIMEOUT, exchange).await else {
-            tracing::warn!(target: "warning", source = source.name, "no controller answers the KDC proxy in time");
+            tracing::warn!(target: "warning", source = source.name, "KDC proxy: request to the \
+                domain controllers timed out");
             return Err(StatusCode::GATEWAY_TIMEOUT);
         };
         match result {
@@ -106,7 +109,7 @@ impl KdcProxy {
             Err(error) => {
                 metrics::counter!("posthouse_kdc_proxy_total", "outcome" => "no answer")
                     .increment(1);
-                tracing::warn!(target: "warning", source = source.name, %error, "the KDC proxy reaches no controller");
+                tracing::warn!(target: "warning", source = source.name, %error, "KDC proxy: cannot reach any domain controller");
                 Err(StatusCode::GATEWAY_TIMEOUT)
             }
         }
@@ -129,7 +132,7 @@ impl KdcProxy {
         *count += 1;
         if *count == MAX_REQUESTS_PER_WINDOW + 1 {
             // Log only once per window, so that a client cannot flood the log.
-            tracing::warn!(target: "security", %address, "too many messages for the KDC proxy");
+            tracing::warn!(target: "security", %address, "KDC proxy: rate limit exceeded");
         }
         *count <= MAX_REQUESTS_PER_WINDOW
     }

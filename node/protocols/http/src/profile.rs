@@ -68,9 +68,11 @@ impl AppleProfile<'_> {
             self.ldap.then(|| self.address_book()),
         ];
         let organization = self.organization();
-        let parts = if self.ldap { ", contacts and the address book" } else { " and contacts" };
+        let parts =
+            if self.ldap { ", contacts and the global address list" } else { " and contacts" };
         let description = format!(
-            "Sets up mail, calendars{parts} of {organization} for {}. You will be asked for your password.",
+            "Configures mail, calendars{parts} of {organization} for {}. You will be asked for \
+             your password.",
             self.address
         );
         self.payload("Configuration", "profile", organization, &description)
@@ -131,8 +133,8 @@ impl AppleProfile<'_> {
             .text("LDAPSearchSettingDescription", self.organization())
             .text("LDAPSearchSettingScope", "LDAPSearchSettingScopeSubtree")
             .text("LDAPSearchSettingSearchBase", "");
-        let description = "Finds people of the organization.";
-        self.payload("com.apple.ldap.account", "address-book", "Address book", description)
+        let description = "Searches the organisation's global address list.";
+        self.payload("com.apple.ldap.account", "address-book", "Global address list", description)
             .text("LDAPAccountDescription", self.organization())
             .text("LDAPAccountHostName", self.host)
             .flag("LDAPAccountUseSSL", true)

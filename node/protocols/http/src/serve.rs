@@ -107,7 +107,7 @@ fn admit(options: &ServeOptions, remote: SocketAddr) -> Option<ConnectionPermit>
         Ok(permit) => Some(permit),
         Err(refused) => {
             metrics::counter!("posthouse_http_refused_connections_total").increment(1);
-            tracing::warn!(target: "security", %remote, %refused, "web connection refused");
+            tracing::warn!(target: "security", %remote, %refused, "HTTP connection rejected");
             None
         }
     }
@@ -138,7 +138,7 @@ impl Connection {
                 tracing::debug!(target: "debug", remote = %self.remote, %error, "TLS handshake failed");
             }
             Err(_) => {
-                tracing::debug!(target: "debug", remote = %self.remote, "TLS handshake took too long")
+                tracing::debug!(target: "debug", remote = %self.remote, "TLS handshake timed out")
             }
         }
     }
@@ -168,7 +168,7 @@ impl Connection {
             }
         };
         if let Err(error) = result {
-            tracing::debug!(target: "debug", remote = %self.remote, %error, "web connection ended");
+            tracing::debug!(target: "debug", remote = %self.remote, %error, "HTTP connection closed with an error");
         }
     }
 }

@@ -12,10 +12,10 @@ use x509_parser::parse_x509_certificate;
 #[derive(Debug, thiserror::Error)]
 pub enum SignError {
     /// Signing with the key failed, or a certificate is malformed.
-    #[error("certificate and key cannot be used: {0}")]
+    #[error("the certificate and key cannot be used: {0}")]
     Unusable(String),
     /// The key type is one that devices may not support, such as Ed25519.
-    #[error("only RSA and ECDSA keys sign profiles")]
+    #[error("profiles can be signed only with RSA or ECDSA keys")]
     UnsupportedKeyType,
 }
 
@@ -83,7 +83,9 @@ pub fn sign(content: &[u8], key: &CertifiedKey, at: DateTime) -> Result<Vec<u8>,
     // Parse every certificate, because a malformed one would invalidate the whole message.
     let names =
         key.cert.iter().map(|one| issuer_and_serial_number(one)).collect::<Result<Vec<_>, _>>()?;
-    let name = names.first().ok_or_else(|| SignError::Unusable("there is none".to_owned()))?;
+    let name = names
+        .first()
+        .ok_or_else(|| SignError::Unusable("the certificate chain is empty".to_owned()))?;
     let (method, signer) = METHODS
         .iter()
         .find_map(|method| Some((method, key.key.choose_scheme(&[method.scheme])?)))
@@ -125,7 +127,7 @@ fn issuer_and_serial_number(certificate: &[u8]) -> Result<Vec<u8>, SignError> {
             let number = element(INTEGER, read.raw_serial());
             Ok(element(SEQUENCE, &[read.issuer().as_raw(), &number].concat()))
         }
-        Ok(_) => Err(SignError::Unusable("there is something behind a certificate".to_owned())),
+        Ok(_) => Err(SignError::Unusable("a certificate has trailing data".to_owned())),
         Err(error) => Err(SignError::Unusable(error.to_string())),
     }
 }
