@@ -509,7 +509,7 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);
     await other.page.getByRole("alert").waitFor();
-    assert.match(await other.page.getByRole("alert").innerText(), /do not have the right/);
+    assert.match(await other.page.getByRole("alert").innerText(), /do not have permission/);
     await finish(other);
   }
   for (const id of made) {

@@ -80,7 +80,7 @@ test("a domain gets its look, and the webmail begins with it", async () => {
   await page.getByLabel("Name", { exact: true }).fill("Example Mail");
   await page.getByRole("textbox", { name: "Colour", exact: true }).fill("#ffcc00");
   await page.getByRole("button", { name: "Save" }).click();
-  await page.getByRole("alert").filter({ hasText: "4.5:1 is needed" }).first().waitFor();
+  await page.getByRole("alert").filter({ hasText: "4.5:1 is required" }).first().waitFor();
   await page.getByRole("textbox", { name: "Colour", exact: true }).fill("#0b6b3a");
   await page.getByLabel("Logo", { exact: true }).setInputFiles({ name: "logo.svg", mimeType: "image/svg+xml", buffer: Buffer.from(LOGO) });
   await page.getByRole("button", { name: "Add a link" }).click();

@@ -36,7 +36,7 @@ test("people are found, rehearsed, copied and switched", async () => {
   await press("Add users");
   await dialog.getByRole("textbox", { name: "Users" }).fill(`anna;;${password}\nnobody`);
   await press("Add", dialog);
-  await dialog.getByText("Person 2 of the list is no user here").waitFor();
+  await dialog.getByText("Entry 2 of the list is not a user on this server").waitFor();
   await dialog.getByRole("textbox", { name: "Users" }).fill(`anna;;${password}\nbob@example.test\tbob\twrong`);
   await save("Add");
 

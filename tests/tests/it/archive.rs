@@ -102,7 +102,7 @@ fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     assert_eq!(status(&admin, "/api/v1/archive/messages?by=chen"), 403);
     assert_eq!(status(&chen, "/api/v1/archive/messages?words=pump"), 200);
     assert_eq!(status(&chen, "/api/v1/archive/rules"), 403);
-    assert!(run(one, &["archive", "search", "--by", "admin"]).1.contains("right to search"));
+    assert!(run(one, &["archive", "search", "--by", "admin"]).1.contains("permission to search"));
     assert_eq!(one.json(["audit", "for words \"pump\""]).unwrap()[0]["who"], "chen@example.test");
 
     // A domain administrator cannot gain archive access by resetting the password of a user who has
@@ -119,7 +119,7 @@ fn mail_is_archived_once_and_survives_node_removal_and_restore() {
     run_ok(one, &["archive", "grant", "chen", "--domain", "example.test"]);
 
     assert!(run_ok(one, &["archive", "keep", "2190", "--direction", "in"]).contains("2190"));
-    assert!(run(one, &["archive", "keep", "0"]).1.contains("1 to 36500 days"));
+    assert!(run(one, &["archive", "keep", "0"]).1.contains("between 1 and 36500 days"));
     let hold = ["archive", "hold", "Anna@example.test", "--until", "1970-01-01", "--reason", "why"];
     let hold = one.json(hold).unwrap();
     assert!(hold["mailbox"] == true && hold["before"] == 86_400_000, "{hold}");

@@ -33,7 +33,10 @@ fn csv_import_creates_users_once_and_reports_invalid_rows() -> Result<()> {
     node.json(["template", "put", &template])?;
     let bad = file("bad.json", br#"{ "name": "x", "addresses": ["{nothing}"] }"#);
     let refused = node.command(["template", "put", &bad])?;
-    ensure!(String::from_utf8_lossy(&refused.stderr).contains("is no pattern"), "{refused:?}");
+    ensure!(
+        String::from_utf8_lossy(&refused.stderr).contains("is not a valid address pattern"),
+        "{refused:?}"
+    );
 
     let table = file(
         "staff.csv",
@@ -52,7 +55,7 @@ fn csv_import_creates_users_once_and_reports_invalid_rows() -> Result<()> {
         ("zoe", "new", ""),
         ("ben", "new", ""),
         ("carla", "bad", "there is no local group nowhere"),
-        ("m\u{fc}ller", "bad", "other characters"),
+        ("m\u{fc}ller", "bad", "use only the letters"),
         ("short", "bad", "password"),
     ] {
         let found = row(&rows, name);

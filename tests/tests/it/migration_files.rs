@@ -53,7 +53,7 @@ fn users_groups_and_aliases_import_from_other_servers_exports() -> Result<()> {
             "user erika {state},group sales {state},alias friends {state},group lost bad,group all {state}"
         );
         ensure!(
-            lines.join(",") == wanted && problems.contains("there is no nobody"),
+            lines.join(",") == wanted && problems.contains("nobody does not exist"),
             "{lines:?} {problems}"
         );
     }
@@ -83,7 +83,10 @@ fn users_groups_and_aliases_import_from_other_servers_exports() -> Result<()> {
         lines == ["alias desk made", "alias log bad", "alias erika bad"],
         "{lines:?} {problems}"
     );
-    ensure!(problems.contains("is a program") && problems.contains("set forwarding"), "{problems}");
+    ensure!(
+        problems.contains("is a program") && problems.contains("set up forwarding"),
+        "{problems}"
+    );
     let (lines, problems) = import_users(&node, "Alias;Deliver to\n@example.test;desk\n", &[])?;
     ensure!(lines == ["alias * made"], "{lines:?} {problems}");
     let reached = node.json(["resolve", "anything@example.test"])?.to_string();

@@ -110,7 +110,7 @@ fn busy_ports_do_not_block_other_services_and_are_bound_later() {
     assert!(readiness_text.starts_with("not ready\n"), "{readiness_text}");
     for (name, address) in wanted {
         let holder = format!("(process {})", std::process::id());
-        let line = format!("{name} does not listen on {address}: ");
+        let line = format!("{name} is not listening on {address}: ");
         assert!(
             readiness_text.lines().any(|readiness_text| readiness_text.starts_with(&line)
                 && readiness_text.ends_with(&holder))
@@ -441,7 +441,7 @@ fn check_full_disk(fill: impl FnOnce(&TestNode, &SmallDisk)) {
     assert!(refused.starts_with("452") || refused.starts_with("451"), "{refused}");
     assert!(imap(&node, "anna").message_ids("INBOX").unwrap().contains(&"before".to_owned()));
     node.wait_for_log(&["full"]).unwrap();
-    let problem = "the disk is full: new mail is being refused";
+    let problem = "the disk is full: new mail is being rejected";
     node.wait_for_health(problem, true, "posthouse_disk_full 1").unwrap();
     assert!(readiness(&node).starts_with(&format!("not ready\n{problem}\n")));
     assert_eq!(node.get("/readyz?exclude=disk").unwrap(), "ready\n");

@@ -94,7 +94,7 @@ fn mail_survives_package_upgrade_removal_and_purge() {
     let status = debian.shell("posthouse status --json").unwrap();
     assert!(
         status.contains(
-            "smtp does not listen on [::]:25: the port is in use by a process of user root"
+            "smtp is not listening on [::]:25: the port is in use by a process of user root"
         ),
         "{status}"
     );

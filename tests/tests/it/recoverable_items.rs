@@ -219,7 +219,7 @@ fn deletions_by_any_protocol_are_audited_and_recoverable() -> Result<()> {
     };
     let hold = json!({"address": "anna@example.test", "reason": "a dispute"});
     let hold = api(&admin, "archive/holds", Some(hold))?["id"].clone();
-    assert!(refusal(&erase)?.contains("a hold covers"));
+    assert!(refusal(&erase)?.contains("is on legal hold"));
     let path = format!("/api/v1/archive/holds/{}", hold.as_str().context("no id")?);
     ensure!(admin.send("DELETE", &path, HEADERS, "")?.status < 300);
     assert!(refusal(&erase[..5])?.contains("--yes"));
@@ -240,7 +240,12 @@ fn deletions_by_any_protocol_are_audited_and_recoverable() -> Result<()> {
     let found = jmap(&anna, "Email/query", json!({"filter": {"text": "quince"}}))?;
     assert_eq!(found["ids"].as_array().map(Vec::len), Some(5));
     let audit = api(&admin, "audit?search=mailbox%20of%20anna", None)?.to_string();
-    for line in ["looked into the bin", "looked who moved", "get back", "erase from the bin"] {
+    for line in [
+        "viewed the recoverable items",
+        "viewed the mailbox audit log",
+        "requested the recovery",
+        "requested the purge",
+    ] {
         assert!(audit.contains(line), "{line}: {audit}");
     }
     Ok(())

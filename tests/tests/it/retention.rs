@@ -57,8 +57,8 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
     json(one, "alias add sales anna bob nobody");
     json(one, "user remove anna");
     json(one, "archive hold bob@example.test --reason case");
-    assert_output(one, "user remove bob --with-mailbox", false, "a hold lies on");
-    assert_output(one, "user remove bob --mail-to admin", false, "a hold lies on");
+    assert_output(one, "user remove bob --with-mailbox", false, "is on legal hold");
+    assert_output(one, "user remove bob --mail-to admin", false, "is on legal hold");
     json(one, "user remove chen");
     let list = wait_for_retained(two, &["anna@example.test", "chen@example.test"]);
     assert!(
@@ -72,11 +72,11 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
         one,
         "resolve sales@example.test",
         true,
-        "anna@example.test: this user was removed",
+        "anna@example.test: this user was deleted",
     );
     assert_output(one, "kept open anna INBOX 1", true, "Subject: ");
     assert_eq!(
-        json(one, "audit read").to_string().matches("in the kept mailbox of anna@").count(),
+        json(one, "audit read").to_string().matches("in the retained mailbox of anna@").count(),
         1
     );
 

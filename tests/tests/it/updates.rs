@@ -102,9 +102,11 @@ fn non_appliance_node_explains_how_to_update() {
         &["update", "cluster", "start", &path],
     ] {
         let stderr = run_failing(&node, args);
-        assert!(stderr.contains("restart the service"), "{args:?}: {stderr}");
+        assert!(stderr.contains("restart the `posthouse` service"), "{args:?}: {stderr}");
     }
     let status = node.json(["update", "cluster", "status"]).unwrap();
     assert_eq!(status["nodes"][0]["appliance"], false);
-    assert!(status["nodes"][0]["note"].as_str().unwrap().contains("restart the service"));
+    assert!(
+        status["nodes"][0]["note"].as_str().unwrap().contains("restart the `posthouse` service")
+    );
 }

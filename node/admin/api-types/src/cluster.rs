@@ -425,14 +425,14 @@ pub enum ClusterOrder {
 }
 
 impl fmt::Display for ClusterOrder {
-    /// Formats the command as it appears in the audit log, after "asks to".
+    /// Formats the command as it appears in the audit log, after "requested to".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Remove { node, force: false } => write!(f, "remove node {node}"),
             Self::Remove { node, force: true } => write!(f, "remove node {node} by force"),
-            Self::Leave => write!(f, "let this node leave"),
-            Self::Replace { node } => write!(f, "replace the dead node {node}"),
-            Self::SetSite { node, site } => write!(f, "put node {node} into the site {site}"),
+            Self::Leave => write!(f, "remove this node from the cluster"),
+            Self::Replace { node } => write!(f, "replace the failed node {node}"),
+            Self::SetSite { node, site } => write!(f, "assign node {node} to the site {site}"),
             Self::RotateAuthority { finish: false } => {
                 write!(f, "replace the cluster's certificate authority")
             }
@@ -442,17 +442,21 @@ impl fmt::Display for ClusterOrder {
             Self::Promote { store, node } => {
                 write!(f, "make node {node} the only voter of store {store}")
             }
-            Self::Recover { lost } => write!(f, "go on without the lost nodes {lost:?}"),
+            Self::Recover { lost } => {
+                write!(f, "recover the cluster without the lost nodes {lost:?}")
+            }
             Self::MoveMailbox { account, store } => {
                 write!(f, "move the mailbox {account} to store {store}")
             }
-            Self::CancelMove { id } => write!(f, "cancel the move {id}"),
-            Self::Drain { node } => write!(f, "empty node {node}"),
-            Self::Activate { node } => write!(f, "use node {node} again"),
+            Self::CancelMove { id } => write!(f, "cancel the mailbox move {id}"),
+            Self::Drain { node } => write!(f, "drain node {node}"),
+            Self::Activate { node } => write!(f, "reactivate node {node}"),
             Self::SetReplicas { store, replicas } => {
                 write!(f, "keep {replicas} replicas of store {store}")
             }
-            Self::Transfer { store, node } => write!(f, "let node {node} lead store {store}"),
+            Self::Transfer { store, node } => {
+                write!(f, "make node {node} the leader of store {store}")
+            }
         }
     }
 }

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The instructions for updating a node that is not an appliance.
-pub const MANUAL_UPDATE_NOTE: &str = "this node runs on a system of its own: install the new program there as the old one was, and restart the service `posthouse`";
+pub const MANUAL_UPDATE_NOTE: &str = "this node is not an appliance: install the new release in \
+    the same way as the current one, and restart the `posthouse` service";
 
 /// The update status of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -76,8 +76,8 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         _ => caller.require(permission)?,
     }
     if caller.uses_app_password && !request.method.is_safe() {
-        return Err(Problem::forbidden("an application password changes nothing here")
-            .remedy("Use the password of the account."));
+        return Err(Problem::forbidden("app passwords have read-only access to this API")
+            .remedy("Sign in with the account password to make changes."));
     }
     if !request.method.is_safe() && !operation.without_quorum {
         api::check_writable(context)?;
@@ -105,7 +105,8 @@ pub(crate) async fn authenticate(
         if peer.is_local() && context.token.verify(token) {
             return Ok(Some(Caller::command_line()));
         }
-        tracing::warn!(target: "security", from = ?peer.address(), "wrong command line token refused");
+        tracing::warn!(target: "security", from = %peer.address(), "invalid command-line token \
+            rejected");
         return Err(Problem::unauthenticated());
     }
     if let Some(token) = credentials(request, "basic") {

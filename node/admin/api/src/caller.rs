@@ -114,8 +114,12 @@ impl Caller {
         if need.is_granted_by(self.rights) {
             return Ok(());
         }
-        tracing::warn!(target: "security", actor = ?self.actor, rights = ?self.rights, ?need, "refused: no right");
-        Err(Problem::forbidden("you do not have the right to do this"))
+        let actor = match &self.account {
+            Some(account) => format!("{} ({})", account.name, account.id.0),
+            None => "command line".to_owned(),
+        };
+        tracing::warn!(target: "security", %actor, rights = ?self.rights, ?need, "request denied: permission missing");
+        Err(Problem::forbidden("you do not have permission to do this"))
     }
 
     /// Returns the domain to which the caller is restricted, or `None` if the caller can see all
@@ -151,7 +155,8 @@ impl Caller {
     pub(crate) fn check_can_grant(&self, rights: Rights) -> Result<(), Problem> {
         if rights > self.rights {
             return Err(Problem::forbidden(
-                "administrators of one domain cannot change or make administrators above themselves",
+                "domain administrators cannot modify or create administrators with more rights \
+                 than their own",
             ));
         }
         Ok(())

@@ -74,7 +74,7 @@ pub struct UnboundPort {
 
 impl std::fmt::Display for UnboundPort {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} does not listen on {}: {}", self.service, self.address, self.reason)
+        write!(f, "{} is not listening on {}: {}", self.service, self.address, self.reason)
     }
 }
 

@@ -21,9 +21,11 @@ pub(crate) fn check_same_origin(
     let refused = matches!(site, Some("cross-site" | "same-site"))
         || (changes && (foreign_origin || text(CSRF_HEADER).is_none()));
     if refused {
-        tracing::warn!(target: "security", %method, path = ?uri.path(), "request of another origin refused");
-        return Err(Problem::forbidden("the request does not come from these pages")
-            .remedy("Requests that change something carry the header X-Posthouse-Request: 1."));
+        tracing::warn!(target: "security", %method, path = ?uri.path(), "cross-origin request rejected");
+        return Err(Problem::forbidden(
+            "the request did not come from the admin console or webmail of this server",
+        )
+        .remedy("Requests that make changes must include the header X-Posthouse-Request: 1."));
     }
     Ok(())
 }

@@ -27,8 +27,11 @@ pub(crate) fn router(context: Arc<HttpContext>) -> Router {
 pub(crate) fn disk_full(context: &HttpContext) -> Option<&'static str> {
     let is_full = (context.groups)().iter().any(GroupStatus::is_disk_full);
     is_full.then(|| match context.directory.is_single_node() {
-        true => "the disk is full: new mail is being refused",
-        false => "the disk of this node is full: new mail is being refused unless another node can store it",
+        true => "the disk is full: new mail is being rejected",
+        false => {
+            "the disk of this node is full: new mail is being rejected unless another node \
+            can store it"
+        }
     })
 }
 
@@ -54,7 +57,7 @@ async fn ready(State(context): State<Arc<HttpContext>>, request: Request) -> (St
     }
     if !is_local(&request) {
         for port in unbound {
-            text += &format!("{} does not listen on port {}\n", port.service, port.address.port());
+            text += &format!("{} is not listening on port {}\n", port.service, port.address.port());
         }
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }

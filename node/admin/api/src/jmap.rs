@@ -70,7 +70,7 @@ async fn authenticate(
         None => session.as_ref().and_then(|token| context.auth.session(token, peer.address())),
     };
     if identity.as_ref().is_some_and(|one| !context.auth.is_allowed(one.account.id, &jmap_origin)) {
-        let reason = "a rule of your administrator does not let you read mail from this network";
+        let reason = "an access rule does not allow you to read mail from this network";
         return Problem::forbidden(reason).into_response();
     }
     let release = identity.as_ref().and_then(|_| HeaderValue::from_str(&context.version).ok());

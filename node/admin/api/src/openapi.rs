@@ -9,7 +9,8 @@ use crate::{Problem, api::schema_limits, operations};
 #[openapi(
     info(
         title = "Posthouse administration",
-        description = "What the pages and the command line use. Errors are problem documents (RFC 9457).",
+        description = "The API that the admin console, webmail and the command line use. Errors \
+            are problem documents (RFC 9457).",
         license(name = "AGPL-3.0-or-later", identifier = "AGPL-3.0-or-later"),
     ),
     servers((url = "/api/v1")),
@@ -22,7 +23,7 @@ struct Preamble;
 pub fn openapi() -> String {
     let mut document = document_from_types();
     let problem = json!({
-        "description": "Not done; the problem says why and what to do.",
+        "description": "The request failed. The problem document gives the cause and the remedy.",
         "content": {"application/problem+json": {"schema": {"$ref": "#/components/schemas/Problem"}}}
     });
     for operation in operations() {

@@ -64,7 +64,7 @@ impl Problem {
     /// Creates the error for an object that does not exist or is not visible to the caller.
     pub fn not_found(what: &str) -> Self {
         Self::new(StatusCode::NOT_FOUND, "not_found", format!("there is no such {what}"))
-            .remedy("Load the list again: it may have been removed in the meantime.")
+            .remedy("Reload the list: the item may have been deleted in the meantime.")
     }
 
     /// Creates the error for an invalid field value.
@@ -73,19 +73,23 @@ impl Problem {
     }
 
     pub(crate) fn unauthenticated() -> Self {
-        Self::new(StatusCode::UNAUTHORIZED, "not_signed_on", "you are not signed on")
-            .remedy("Sign on and try again.")
+        Self::new(StatusCode::UNAUTHORIZED, "not_signed_on", "you are not signed in")
+            .remedy("Sign in and try again.")
     }
 
     pub(crate) fn forbidden(message: &str) -> Self {
         Self::new(StatusCode::FORBIDDEN, "forbidden", message)
-            .remedy("Ask a full administrator to do it, or to give you the right.")
+            .remedy("Ask a full administrator to do this or to grant you the permission.")
     }
 
     pub(crate) fn internal(cause: &str) -> Self {
-        tracing::error!(target: "error", cause, "web request failed");
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", "the node could not do this")
-            .remedy("Look into the error log of the node.")
+        tracing::error!(target: "error", cause, "API request failed");
+        Self::new(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "internal",
+            "an internal server error occurred",
+        )
+        .remedy("See the node's error log for details.")
     }
 }
 
@@ -109,10 +113,12 @@ impl From<ChangeError> for Problem {
             }
             ChangeError::Storage(text) => storage_error(&text),
             ChangeError::DiskFull => storage_error("the disk is full"),
-            read_only @ ChangeError::NoQuorum(_) => {
-                Self::new(StatusCode::SERVICE_UNAVAILABLE, "read_only", read_only.to_string())
-                    .remedy("Wait until the other nodes can be reached, or change it there.")
-            }
+            read_only @ ChangeError::NoQuorum(_) => Self::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "read_only",
+                read_only.to_string(),
+            )
+            .remedy("Wait until the other nodes are reachable, or make the change on one of them."),
         }
     }
 }
@@ -130,8 +136,9 @@ impl From<ChangeRefusedError> for Problem {
         let conflict = |code| Self::new(StatusCode::CONFLICT, code, message.clone());
         match refusal {
             ChangeRefusedError::AddressTaken { address, .. } => {
-                Self { taken_address: Some(address.into()), ..conflict("address_taken") }
-                    .remedy("Choose another name or address, or take it from its owner first.")
+                Self { taken_address: Some(address.into()), ..conflict("address_taken") }.remedy(
+                    "Choose another name or address, or remove it from its current owner first.",
+                )
             }
             ChangeRefusedError::DomainTaken(_) => conflict("domain_taken").field("name"),
             ChangeRefusedError::BadName(_) => {
@@ -141,10 +148,9 @@ impl From<ChangeRefusedError> for Problem {
             }
             ChangeRefusedError::NotFound(what) => Self::not_found(&what),
             ChangeRefusedError::DomainInUse(_) => conflict("domain_in_use")
-                .remedy("Remove its users, groups, aliases and contacts first."),
-            ChangeRefusedError::LastAdministrator => {
-                conflict("last_administrator").remedy("Give another user full rights first.")
-            }
+                .remedy("Delete its users, groups, aliases and contacts first."),
+            ChangeRefusedError::LastAdministrator => conflict("last_administrator")
+                .remedy("Make another user a full administrator first."),
             ChangeRefusedError::PrimaryDomain => conflict("primary_domain"),
             ChangeRefusedError::Exists => conflict("exists"),
             ChangeRefusedError::Invalid(_) => {
@@ -168,7 +174,7 @@ impl From<ChangeRefusedError> for Problem {
             ChangeRefusedError::MoveInProgress(_) => conflict("move_open"),
             ChangeRefusedError::InvalidMoveTransition { .. } => conflict("move_step"),
             ChangeRefusedError::ConcurrentModification => {
-                conflict("changed_meanwhile").remedy("Load it again and repeat your change.")
+                conflict("changed_meanwhile").remedy("Reload the item and repeat your change.")
             }
         }
     }
@@ -228,8 +234,8 @@ pub(crate) async fn wrap_errors(request: Request, next: Next) -> Response {
     let (code, default_message) = match status {
         StatusCode::METHOD_NOT_ALLOWED => ("no_such_operation", "there is no such operation"),
         StatusCode::PAYLOAD_TOO_LARGE => ("too_large", "the request is too large"),
-        StatusCode::REQUEST_TIMEOUT => ("too_slow", "the request did not come in time"),
-        _ if status.is_server_error() => ("unavailable", "there was no answer in time"),
+        StatusCode::REQUEST_TIMEOUT => ("too_slow", "the request was not received in time"),
+        _ if status.is_server_error() => ("unavailable", "the request timed out"),
         _ => ("bad_request", "the request is malformed"),
     };
     let message = if text.is_empty() { default_message.to_owned() } else { text };
@@ -241,9 +247,9 @@ pub(crate) async fn wrap_errors(request: Request, next: Next) -> Response {
 }
 
 fn storage_error(text: &str) -> Problem {
-    tracing::error!(target: "error", cause = ?text, "storage failed");
+    tracing::error!(target: "error", cause = ?text, "storage error");
     Problem::new(StatusCode::INSUFFICIENT_STORAGE, "storage", "the node's disk failed or is full")
-        .remedy("Free some space or replace the disk; the error log of the node says more.")
+        .remedy("Free up space or replace the disk. See the node's error log for details.")
 }
 
 impl From<JsonRejection> for Problem {

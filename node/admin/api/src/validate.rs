@@ -24,7 +24,10 @@ pub(crate) fn text(field: &str, value: &str) -> Result<String, Problem> {
 /// Validates a list of at most [`MAX_LIST_LEN`] lines and drops the empty ones.
 pub(crate) fn lines(field: &str, values: &[String]) -> Result<Vec<String>, Problem> {
     if values.len() > MAX_LIST_LEN {
-        return Err(Problem::invalid(field, format!("more than {MAX_LIST_LEN} entries")));
+        return Err(Problem::invalid(
+            field,
+            format!("the list has more than {MAX_LIST_LEN} entries"),
+        ));
     }
     values
         .iter()
@@ -43,7 +46,7 @@ pub(crate) fn bounded(
 ) -> Result<String, Problem> {
     let value = value.trim();
     if value.len() > max {
-        return Err(Problem::invalid(field, format!("longer than {max} bytes")));
+        return Err(Problem::invalid(field, format!("the value is longer than {max} bytes")));
     }
     let control =
         |c: char| c.is_control() && !(allow_line_breaks && matches!(c, '\n' | '\r' | '\t'));

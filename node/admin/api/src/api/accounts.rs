@@ -193,7 +193,7 @@ pub(crate) fn build(
         changed: now,
     };
     if account.name.is_empty() {
-        return Err(Problem::invalid("name", "the name is missing"));
+        return Err(Problem::invalid("name", "a name is required"));
     }
     account.addresses =
         normalise_addresses(context, account.domain, "addresses", &input.addresses)?;
@@ -237,7 +237,7 @@ fn domain_for(
     let domains = context.directory.domains();
     let domain = match (input.domain.map(DomainId), before) {
         (Some(id), Some(before)) if id != before.domain => {
-            return Err(Problem::invalid("domain", "an account cannot move to another domain"));
+            return Err(Problem::invalid("domain", "an account cannot be moved to another domain"));
         }
         (_, Some(before)) => before.domain,
         (Some(id), None) => id,
@@ -306,16 +306,18 @@ pub(super) fn check_mapped_fields_unchanged(
     };
     let same =
         before.name == after.name && before.display_name == after.display_name && same_person;
-    if same { Ok(()) } else { Err(mapped_error("name, members and personal data")) }
+    if same { Ok(()) } else { Err(mapped_error("the name, members and personal data")) }
 }
 
 pub(crate) fn mapped_error(what: &str) -> Problem {
     Problem::new(
         axum::http::StatusCode::CONFLICT,
         "mapped",
-        format!("{what} of this account come from the external directory"),
+        format!("the external directory manages {what} of this account"),
     )
-    .remedy("Change it there; it arrives here with the next sync.")
+    .remedy(
+        "Make the change in the directory. It takes effect here after the next synchronisation.",
+    )
 }
 
 /// Returns the changes that set an account's mail limits and write an audit entry. The list is
@@ -329,9 +331,10 @@ pub(crate) fn mail_limit_changes(
         return Vec::new();
     }
     let owner_name = qualified_name(context, account);
-    let reach = if limits.own_domain_only { "inside the own domain only" } else { "everywhere" };
+    let reach = if limits.own_domain_only { "own domain only" } else { "any domain" };
     let size = limits.message_bytes.map(|bytes| format!(", messages of at most {bytes} bytes"));
-    let text = format!("mail of {owner_name}: {reach}{}", size.unwrap_or_default());
+    let text =
+        format!("set the mail restrictions of {owner_name}: {reach}{}", size.unwrap_or_default());
     vec![limits.set(account.id), Change::Audit(text)]
 }
 
@@ -352,7 +355,7 @@ pub(crate) fn send_as_changes(
     }
     let owner_name = qualified_name(context, group);
     let may = if wanted.members { "may" } else { "may not" };
-    let text = format!("members of group {owner_name} {may} send as it");
+    let text = format!("members of the group {owner_name} {may} send as the group");
     vec![wanted.set(group.id), Change::Audit(text)]
 }
 

@@ -86,7 +86,7 @@ pub(super) fn validate_targets(
     };
     let mut new = targets.iter().filter(|target| !old_targets.contains(target));
     if new.any(|target| is_restricted_list_in_other_domain(context, caller, target)) {
-        let text = "a target in another domain is not open to everybody";
+        let text = "a target in another domain does not accept mail from all senders";
         return Err(Problem::forbidden(text));
     }
     Ok(targets)

@@ -62,7 +62,7 @@ fn check_range(
         let unit = field.rsplit('_').next().unwrap_or_default();
         return Err(Problem::invalid(
             field,
-            format!("from {} to {} {unit}", range.start(), range.end()),
+            format!("the value must be between {} and {} {unit}", range.start(), range.end()),
         ));
     }
     Ok(number)
@@ -73,7 +73,7 @@ fn colour(text: &str) -> Result<String, Problem> {
         digits.len() == 6 && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
     });
     let Some(number) = digits.and_then(|digits| u32::from_str_radix(digits, 16).ok()) else {
-        return Err(Problem::invalid("colour", "a colour is written as #1d5888"));
+        return Err(Problem::invalid("colour", "the colour must have the form #1d5888"));
     };
     // Compute the relative luminance as WCAG defines it.
     let linearise = |part: u8| match f64::from(part) / 255.0 {
@@ -85,7 +85,8 @@ fn colour(text: &str) -> Result<String, Problem> {
     if contrast < MIN_CONTRAST {
         let shown = (contrast * 10.0).floor() / 10.0;
         let text = format!(
-            "white text on this colour is hard to read: the contrast is {shown:.1}:1, and {MIN_CONTRAST}:1 is needed"
+            "white text on this colour is hard to read: the contrast is {shown:.1}:1, and \
+             {MIN_CONTRAST}:1 is required"
         );
         return Err(Problem::invalid("colour", text).remedy("Choose a darker shade."));
     }
@@ -97,14 +98,14 @@ fn language(text: &str) -> Result<String, Problem> {
         (2..=8).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_alphanumeric())
     };
     if text.len() > 35 || !text.split('-').all(is_part) {
-        return Err(Problem::invalid("language", "a language is written as en or de"));
+        return Err(Problem::invalid("language", "the language must be a code such as en or de"));
     }
     Ok(text.to_owned())
 }
 
 fn links(links: &[AppearanceLink]) -> Result<Vec<BrandingLink>, Problem> {
     if links.len() > MAX_LINKS {
-        return Err(Problem::invalid("links", format!("at most {MAX_LINKS} links")));
+        return Err(Problem::invalid("links", format!("at most {MAX_LINKS} links are allowed")));
     }
     let checked = |link: &AppearanceLink| {
         let label = validate::line("links", &link.label)?;
@@ -128,11 +129,14 @@ fn links(links: &[AppearanceLink]) -> Result<Vec<BrandingLink>, Problem> {
 
 fn hosts(hosts: &[String]) -> Result<Vec<String>, Problem> {
     if hosts.len() > MAX_HOSTS {
-        return Err(Problem::invalid("hosts", format!("at most {MAX_HOSTS} host names")));
+        return Err(Problem::invalid(
+            "hosts",
+            format!("at most {MAX_HOSTS} host names are allowed"),
+        ));
     }
     let checked = |host: &String| {
         name::domain(host)
-            .ok_or_else(|| Problem::invalid("hosts", format!("{host:?} is no host name")))
+            .ok_or_else(|| Problem::invalid("hosts", format!("{host:?} is not a valid host name")))
     };
     validate::lines("hosts", hosts)?.iter().map(checked).collect()
 }
@@ -167,7 +171,9 @@ fn check_domain_admin_limits(
     appearance: &Appearance,
 ) -> Result<(), Problem> {
     if appearance.hosts != before.hosts {
-        return Err(Problem::forbidden("only full administrators change host names").field("hosts"));
+        return Err(
+            Problem::forbidden("only full administrators can change host names").field("hosts")
+        );
     }
     let each = |allow: UserPermissions| {
         [allow.rules, allow.forward_outside, allow.remote_pictures, allow.offline]
@@ -176,7 +182,7 @@ fn check_domain_admin_limits(
     let mut all = each(appearance.allow).into_iter().zip(each(before.allow)).zip(general);
     if all.any(|((now, was), general)| now == Some(true) && was != now && general == Some(false)) {
         return Err(Problem::forbidden(
-            "only full administrators allow what is forbidden for all domains",
+            "only full administrators can enable a feature that is disabled for all domains",
         ));
     }
     Ok(())
@@ -195,13 +201,19 @@ async fn set(
     }
     for host in appearance.hosts.iter().filter(|host| !before.hosts.contains(host)) {
         if scope.domain.is_none() {
-            return Err(Problem::invalid("hosts", "host names are set for one domain"));
+            return Err(Problem::invalid(
+                "hosts",
+                "host names can be set only for a single domain",
+            ));
         }
         if context.directory.find_appearance(host, |one| one.hosts.contains(host)).is_some() {
-            return Err(Problem::invalid("hosts", format!("{host} is a name of another domain")));
+            return Err(Problem::invalid(
+                "hosts",
+                format!("{host} is already used by another domain"),
+            ));
         }
     }
-    let text = format!("the appearance of {} was changed", scope.name);
+    let text = format!("changed the appearance of {}", scope.name);
     apply_audited(context, caller, appearance.set(scope.domain), text).await?;
     Ok(Json(appearance.into()))
 }

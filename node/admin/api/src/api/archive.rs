@@ -37,15 +37,15 @@ impl From<ArchiveError> for Problem {
     fn from(error: ArchiveError) -> Self {
         match error {
             ArchiveError::Unreadable(error) => error.into(),
-            ArchiveError::NotFound => Self::not_found("thing in the archive"),
+            ArchiveError::NotFound => Self::not_found("item in the archive"),
             ArchiveError::Invalid(text) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid", text)
             }
             ArchiveError::Damaged(text) => Self::new(StatusCode::CONFLICT, "archive_changed", text)
-                .remedy("Have an administrator check the archive."),
+                .remedy("Ask an administrator to verify the archive."),
             ArchiveError::Unavailable(text) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
-                    .remedy("Try again when all stores answer.")
+                    .remedy("Try again when all stores are available.")
             }
         }
     }
@@ -76,7 +76,11 @@ async fn list_volumes(
             bytes: volume.map_or(0, |volume| volume.bytes),
             erased,
             seal,
-            problem: if volume.is_some() { problem } else { "no store has it".into() },
+            problem: if volume.is_some() {
+                problem
+            } else {
+                "no store contains this volume".into()
+            },
         }
     };
     Ok(Json(ids.into_iter().rev().map(view).collect()))
@@ -105,7 +109,8 @@ async fn check_volume(
         let (number, hash) = text.split_once(':')?;
         Some(Seal { number: number.parse().ok()?, hash: hash.to_ascii_lowercase() })
     };
-    let wrong = || Problem::invalid("seal", "a seal is the number of a record, a colon and a hash");
+    let wrong =
+        || Problem::invalid("seal", "a seal must consist of a record number, a colon and a hash");
     let trusted_seal = part.seal.map(|text| parse(&text).ok_or_else(wrong)).transpose()?;
     let after = part.after.unwrap_or(0);
     Ok(Json(archive(&context).verify(MailboxId(id), after, trusted_seal.as_slice()).await?))
@@ -129,7 +134,7 @@ fn address(text: &str) -> Result<String, Problem> {
     let address = validate::line("address", text)?.to_lowercase();
     match address.rsplit_once('@') {
         Some((name, host)) if !name.is_empty() && !host.is_empty() => Ok(address),
-        _ => Err(Problem::invalid("address", "write a whole address, such as anna@example.com")),
+        _ => Err(Problem::invalid("address", "enter a complete address, such as anna@example.com")),
     }
 }
 
@@ -152,10 +157,10 @@ async fn place_hold(
     let address = (entered_address.trim() != "*").then(|| address(&entered_address)).transpose()?;
     let reason = validate::line("reason", &reason)?;
     if reason.is_empty() {
-        return Err(Problem::invalid("reason", "say why: whoever lifts it will want to know"));
+        return Err(Problem::invalid("reason", "a reason for the legal hold is required"));
     }
     if since.zip(before).is_some_and(|(since, before)| before <= since) {
-        return Err(Problem::invalid("before", "its end is before its beginning"));
+        return Err(Problem::invalid("before", "the end of the period must be after its start"));
     }
     let directory = &context.directory;
     let people = address.iter().flat_map(|address| directory.accounts_by_address(address));
@@ -173,14 +178,14 @@ async fn place_hold(
     };
     let (id, at) = (Uuid::now_v7(), context.env.clock.now().0);
     let hold = Hold { account: account.map(|id| id.0), address, since, before, reason, by, at };
-    let text = format!("a hold is on {}", describe_hold(&hold));
+    let text = format!("placed a legal hold on {}", describe_hold(&hold));
     apply_audited(&context, caller, Hold::set(id, Some(&hold)), text).await?;
     Ok((StatusCode::CREATED, Json(hold_view((id, hold)))))
 }
 
 /// Lifts a hold. Mail whose retention period has expired is erased within hours.
 #[operation(DELETE "/archive/holds/{id}", Full, tag = "archive",
-    responses((status = 204, description = "Lifted")))]
+    responses((status = 204, description = "Released")))]
 async fn lift_hold(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -188,8 +193,8 @@ async fn lift_hold(
 ) -> Result<StatusCode, Problem> {
     let mut all = posthouse_archive::holds(&context.directory).into_iter();
     let (_, hold) =
-        all.find(|(known, _)| *known == id).ok_or_else(|| Problem::not_found("hold"))?;
-    let text = format!("the hold is lifted from {}", describe_hold(&hold));
+        all.find(|(known, _)| *known == id).ok_or_else(|| Problem::not_found("legal hold"))?;
+    let text = format!("released the legal hold on {}", describe_hold(&hold));
     apply_audited(&context, caller, Hold::set(id, None), text).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -230,21 +235,21 @@ async fn grant_search(
     let view =
         searcher_view(&context, id, right.clone()).ok_or_else(|| Problem::not_found("user"))?;
     let of = if names.is_empty() { "all domains".to_owned() } else { view.domains.join(", ") };
-    let text = format!("{} may search the archive of {of}", view.user);
+    let text = format!("granted {} permission to search the archive of {of}", view.user);
     apply_audited(&context, caller, SearchRight::set(id, Some(&right)), text).await?;
     Ok(Json(view))
 }
 
 /// Revokes a user's right to search the archive.
 #[operation(DELETE "/archive/searchers/{id}", Full, tag = "archive",
-    responses((status = 204, description = "Taken back")))]
+    responses((status = 204, description = "Revoked")))]
 async fn revoke_search(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     if SearchRight::for_account(&context.directory, AccountId(id)).is_none() {
-        return Err(Problem::not_found("user with the right to search"));
+        return Err(Problem::not_found("user with permission to search the archive"));
     }
     context.directory.change(caller.actor, SearchRight::set(AccountId(id), None)).await?;
     Ok(StatusCode::NO_CONTENT)

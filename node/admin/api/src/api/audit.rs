@@ -72,13 +72,14 @@ async fn list_audit(
     Ok(Json(view.collect()))
 }
 
-fn actor_name(context: &HttpContext, actor: &Actor) -> String {
+/// Returns the name of an actor as the audit log and the server log show it.
+pub(super) fn actor_name(context: &HttpContext, actor: &Actor) -> String {
     match actor {
         Actor::Account(id) => context
             .directory
             .account(*id)
             .and_then(|account| context.directory.address_of(&account))
-            .unwrap_or_else(|| format!("removed account {}", id.0)),
+            .unwrap_or_else(|| format!("deleted account {}", id.0)),
         Actor::System(what) => what.clone(),
     }
 }

@@ -23,9 +23,9 @@ impl From<BackupError> for Problem {
             BackupError::Invalid(field, text) => Self::invalid(field, text),
             BackupError::WrongPassphrase => Self::invalid(
                 "passphrase",
-                "backups lie at this place, and this is not their passphrase",
+                "the backup destination already contains backups with a different passphrase",
             )
-            .remedy("Give theirs to go on with them, or choose an empty folder."),
+            .remedy("Enter their passphrase to continue using them, or choose an empty folder."),
             BackupError::DifferentRepository | BackupError::NoRepository => {
                 Self::invalid("location", message)
             }
@@ -39,9 +39,8 @@ impl From<BackupError> for Problem {
                 let remedy = format!("{}.", error.kind.remedy());
                 Self::new(status, code, error.message).remedy(remedy).field("location")
             }
-            BackupError::OwnedByOtherCluster => {
-                conflict("not_ours").remedy("If that one is gone for good, take the plan over.")
-            }
+            BackupError::OwnedByOtherCluster => conflict("not_ours")
+                .remedy("If that cluster is permanently out of service, take over the backup job."),
             BackupError::Unavailable(_) | BackupError::Fenced => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
                     .remedy("Try again in a moment.")

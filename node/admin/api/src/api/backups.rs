@@ -49,7 +49,12 @@ async fn prepare_backup(
             let info = repository.point(point).await?.info.clone();
             Some((repository, info))
         }
-        _ => return Err(Problem::invalid("point", "a plan and a point are named together")),
+        _ => {
+            return Err(Problem::invalid(
+                "point",
+                "a backup job and a restore point must be specified together",
+            ));
+        }
     };
     let id = context.backups.prepare(BackupRequest { passphrase, point });
     Ok((StatusCode::CREATED, Json(ReadyBackup { id })))

@@ -45,7 +45,7 @@ pub(crate) struct CalendarName {
 fn name_property(name: &str) -> Result<(String, Vec<Property>), Problem> {
     let name = validate::line("name", name)?;
     if name.is_empty() {
-        return Err(Problem::invalid("name", "what is it called?"));
+        return Err(Problem::invalid("name", "a name is required"));
     }
     let (property, value) = (Property::NAME.to_owned(), Some(name.clone()));
     Ok((name, vec![Property { viewer: None, name: property, value }]))
@@ -114,12 +114,13 @@ async fn create(
     let created =
         home.change(context, ObjectChange::CreateFolder { purpose, slug, properties }).await?;
     let Response::ObjectFolders(folders) = created else {
-        return Err(Problem::internal("a folder was made and not told"));
+        return Err(Problem::internal("the store did not return the created folder"));
     };
-    let created =
-        folders.first().ok_or_else(|| Problem::internal("a folder was made and not told"))?;
+    let created = folders
+        .first()
+        .ok_or_else(|| Problem::internal("the store did not return the created folder"))?;
     let rights = context.directory.initial_shares(&home.owner, None, created.id.0);
-    home.apply(context, rights, format!("made the {} {name}", kind_label(input.kind))).await?;
+    home.apply(context, rights, format!("created the {} {name}", kind_label(input.kind))).await?;
     Ok((StatusCode::CREATED, Json(view(context, home, created))))
 }
 
@@ -145,7 +146,7 @@ async fn remove(
     let before = home.folder(context, folder).await?;
     home.change(context, ObjectChange::DiscardFolder { folder: before.id }).await?;
     let changes = context.directory.unshare(home.owner.id, folder);
-    home.apply(context, changes, format!("removed {}", describe(&before))).await?;
+    home.apply(context, changes, format!("deleted {}", describe(&before))).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -39,7 +39,7 @@ pub(crate) struct CertificateParams {
 }
 
 /// Lists the certificates that are registered for a user.
-#[operation(GET "/users/{id}/certificates", SeeAccounts, tag = "sign-on")]
+#[operation(GET "/users/{id}/certificates", SeeAccounts, tag = "authentication")]
 async fn list_certificates(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -51,7 +51,7 @@ async fn list_certificates(
 }
 
 /// Registers a client certificate. Anyone who has its private key can then sign in as the user.
-#[operation(POST "/users/{id}/certificates", ChangeAccounts, tag = "sign-on",
+#[operation(POST "/users/{id}/certificates", ChangeAccounts, tag = "authentication",
     responses((status = 204, description = "Registered")))]
 async fn register_certificate(
     State(context): State<Arc<HttpContext>>,
@@ -68,8 +68,8 @@ async fn register_certificate(
 }
 
 /// Removes a user's client certificate and ends the sessions that were started with it.
-#[operation(DELETE "/users/{id}/certificates", ChangeAccounts, tag = "sign-on",
-    responses((status = 204, description = "Taken back")))]
+#[operation(DELETE "/users/{id}/certificates", ChangeAccounts, tag = "authentication",
+    responses((status = 204, description = "Removed")))]
 async fn remove_certificate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -125,7 +125,7 @@ fn is_requested(context: &HttpContext) -> bool {
 }
 
 /// Lists the caller's client certificates.
-#[operation(GET "/session/certificates", Authenticated, tag = "sign-on")]
+#[operation(GET "/session/certificates", Authenticated, tag = "authentication")]
 async fn own_certificates(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -137,7 +137,7 @@ async fn own_certificates(
 
 /// Registers a client certificate that names the caller. The password and any second-factor code
 /// are required, so that an unattended browser is not sufficient.
-#[operation(POST "/session/certificates", Authenticated, tag = "sign-on",
+#[operation(POST "/session/certificates", Authenticated, tag = "authentication",
     responses((status = 204, description = "Registered")))]
 async fn register_own_certificate(
     State(context): State<Arc<HttpContext>>,
@@ -160,8 +160,8 @@ async fn register_own_certificate(
 }
 
 /// Removes one of the caller's client certificates and ends the sessions that were started with it.
-#[operation(DELETE "/session/certificates", Authenticated, tag = "sign-on",
-    responses((status = 204, description = "Taken back")))]
+#[operation(DELETE "/session/certificates", Authenticated, tag = "authentication",
+    responses((status = 204, description = "Removed")))]
 async fn remove_own_certificate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -183,7 +183,7 @@ pub(crate) struct CaParams {
 const MAX_LISTED: usize = 200;
 
 /// Lists the trusted CAs and the client certificates registered for users.
-#[operation(GET "/client-certificates", Read, tag = "sign-on")]
+#[operation(GET "/client-certificates", Read, tag = "authentication")]
 async fn client_certificates(State(context): State<Arc<HttpContext>>) -> Json<ClientCertificates> {
     let authority = |one: TrustedCa| {
         let TrustedCa { subject, fingerprint, not_after } = one;
@@ -207,8 +207,8 @@ async fn client_certificates(State(context): State<Arc<HttpContext>>) -> Json<Cl
 }
 
 /// Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
-#[operation(POST "/client-certificates/authorities", Full, tag = "sign-on",
-    responses((status = 204, description = "Believed")))]
+#[operation(POST "/client-certificates/authorities", Full, tag = "authentication",
+    responses((status = 204, description = "Trusted")))]
 async fn trust_authority(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -219,8 +219,8 @@ async fn trust_authority(
 }
 
 /// Stops trusting a CA.
-#[operation(DELETE "/client-certificates/authorities", Full, tag = "sign-on",
-    responses((status = 204, description = "Not believed")))]
+#[operation(DELETE "/client-certificates/authorities", Full, tag = "authentication",
+    responses((status = 204, description = "No longer trusted")))]
 async fn distrust_authority(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -228,6 +228,6 @@ async fn distrust_authority(
 ) -> Result<StatusCode, Problem> {
     match context.auth.distrust_ca(caller.actor, &params.fingerprint).await? {
         true => Ok(StatusCode::NO_CONTENT),
-        false => Err(Problem::not_found("authority")),
+        false => Err(Problem::not_found("certificate authority")),
     }
 }

@@ -32,7 +32,7 @@ impl From<ClusterError> for Problem {
             ClusterError::Refused(text) => refused(text),
             ClusterError::Unavailable(text) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
-                    .remedy("Look at the cluster's state, and try again when the nodes answer.")
+                    .remedy("Check the cluster status, and try again when the nodes are reachable.")
             }
             ClusterError::NotFound(what) => Self::not_found(&what),
         }
@@ -49,7 +49,8 @@ pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
     context.cluster.writable().map_err(|reason| {
         let message = format!("settings are read-only at the moment: {reason}");
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "read_only", message).remedy(
-            "Nothing was changed. Change it on a node of the majority, or wait until this node reaches the others again.",
+            "Nothing was changed. Make the change on a node that is part of the quorum, or wait \
+             until this node can reach the other nodes again.",
         )
     })
 }
@@ -58,12 +59,13 @@ pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
 /// action is recorded only in the node's log. Otherwise a command that restores a lost quorum could
 /// never run.
 async fn audit(context: &HttpContext, caller: &Caller, text: String) {
-    tracing::info!(target: "operation", who = ?caller.actor, what = ?text, "cluster");
+    let who = crate::api::audit::actor_name(context, &caller.actor);
+    tracing::info!(target: "operation", %who, what = ?text, "cluster operation");
     if context.cluster.writable().is_err() {
         return;
     }
     if let Err(error) = context.directory.change(caller.actor.clone(), Change::Audit(text)).await {
-        tracing::warn!(target: "warning", %error, "not in the audit log");
+        tracing::warn!(target: "warning", %error, "cannot write to the audit log");
     }
 }
 
@@ -106,13 +108,13 @@ async fn create_invite(
     );
     if lifetime.is_zero() || lifetime > NewInvite::MAX_LIFETIME {
         let days = NewInvite::MAX_LIFETIME.as_secs() / (24 * 60 * SECONDS_PER_MINUTE);
-        let text = format!("an invite is good for one minute to {days} days");
+        let text = format!("an invite must be valid for between one minute and {days} days");
         return Err(Problem::invalid("minutes", text));
     }
     let required_host = (!host.is_empty()).then(|| host.clone());
     let invite = context.cluster.invite(caller.actor.clone(), required_host, lifetime).await?;
     let whom = if host.is_empty() { "any node".to_owned() } else { host };
-    audit(&context, &caller, format!("made the invite {} for {whom}", invite.id)).await;
+    audit(&context, &caller, format!("created the invite {} for {whom}", invite.id)).await;
     Ok((StatusCode::CREATED, Json(invite)))
 }
 
@@ -133,7 +135,7 @@ async fn revoke_invite(
 ///
 /// The node joins when it next retries its join request, which it does within seconds.
 #[operation(POST "/cluster/invites/{id}/admit", Full, tag = "cluster",
-    responses((status = 204, description = "It may join")))]
+    responses((status = 204, description = "Approved")))]
 async fn admit_node(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -142,7 +144,7 @@ async fn admit_node(
 ) -> Result<StatusCode, Problem> {
     let fingerprint = validate::line("fingerprint", &input.fingerprint)?.to_owned();
     context.cluster.admit(caller.actor.clone(), id, fingerprint.clone()).await?;
-    audit(&context, &caller, format!("let the node {fingerprint} join with the invite {id}")).await;
+    audit(&context, &caller, format!("approved the node {fingerprint} for the invite {id}")).await;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -165,7 +167,7 @@ async fn give_order(
     let OrderInput { order, dry_run } = input;
     let order = validate(&context, order)?;
     if !dry_run {
-        audit(&context, &caller, format!("asks to {}", describe(&context, &order))).await;
+        audit(&context, &caller, format!("requested to {}", describe(&context, &order))).await;
     }
     let outcome = context.cluster.order(caller.actor.clone(), order, dry_run).await?;
     if !dry_run && !outcome.plan.refuses.is_empty() {
@@ -179,7 +181,7 @@ fn validate(context: &HttpContext, order: ClusterOrder) -> Result<ClusterOrder, 
         ClusterOrder::SetSite { node, site } => {
             let site = validate::line("site", site.trim())?;
             if site.is_empty() {
-                return Err(Problem::invalid("site", "the name of the site is missing"));
+                return Err(Problem::invalid("site", "a site name is required"));
             }
             Ok(ClusterOrder::SetSite { node, site })
         }

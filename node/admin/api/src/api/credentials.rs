@@ -123,7 +123,7 @@ async fn revoke(
     if context.auth.revoke_app_password(caller.actor.clone(), account, id).await? {
         Ok(StatusCode::NO_CONTENT)
     } else {
-        Err(Problem::not_found("application password"))
+        Err(Problem::not_found("app password"))
     }
 }
 
@@ -154,7 +154,7 @@ async fn make_own_app_password(
 
 /// Revokes one of the caller's app passwords.
 #[operation(DELETE "/session/app-passwords/{id}", Authenticated, tag = "credentials",
-    responses((status = 204, description = "Taken back")))]
+    responses((status = 204, description = "Revoked")))]
 async fn revoke_own_app_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -204,21 +204,30 @@ async fn confirm_totp(
                 Some(identity) => {
                     let identity = context.auth.advance_session_epoch(identity);
                     let seat = session::seat(&context, &peer, &headers);
-                    session::replace_session(&context, &identity, seat, "it is on").await.ok()
+                    session::replace_session(
+                        &context,
+                        &identity,
+                        seat,
+                        "two-factor authentication is enabled",
+                    )
+                    .await
+                    .ok()
                 }
                 None => None,
             };
             let cookie = cookie.into_iter().map(|cookie| (header::SET_COOKIE, cookie));
             Ok((AppendHeaders(cookie), Json(RecoveryCodes { recovery_codes })).into_response())
         }
-        None => Err(Problem::invalid("code", "this is not the code")
-            .remedy("Check the clock of the telephone, and type the code that it shows now.")),
+        None => Err(Problem::invalid("code", "the code is incorrect").remedy(
+            "Check the clock on your phone, and enter the code that the authenticator \
+                app shows now.",
+        )),
     }
 }
 
 /// Disables the caller's second factor. The password and a code are required.
 #[operation(POST "/session/totp/off", Authenticated, tag = "credentials",
-    responses((status = 204, description = "Off")))]
+    responses((status = 204, description = "Disabled")))]
 async fn remove_own_totp(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -249,7 +258,7 @@ pub(super) async fn reauthenticate(
 
 /// Ends all web and mail client sessions of the caller on all nodes, including this session.
 #[operation(POST "/session/sign-out", Authenticated, tag = "credentials",
-    responses((status = 204, description = "Ended")))]
+    responses((status = 204, description = "Sessions ended")))]
 async fn sign_out_everywhere(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -285,7 +294,7 @@ async fn make_app_password(
 
 /// Revokes a user's app password.
 #[operation(DELETE "/users/{id}/app-passwords/{credential}", ChangeAccounts, tag = "credentials",
-    responses((status = 204, description = "Taken back")))]
+    responses((status = 204, description = "Revoked")))]
 async fn revoke_app_password(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -298,7 +307,7 @@ async fn revoke_app_password(
 /// Disables a user's second factor, for example when both the phone and the recovery codes are
 /// lost.
 #[operation(DELETE "/users/{id}/totp", ChangeAccounts, tag = "credentials",
-    responses((status = 204, description = "Off")))]
+    responses((status = 204, description = "Disabled")))]
 async fn remove_totp(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -314,7 +323,7 @@ async fn remove_totp(
 
 /// Ends all web and mail client sessions of a user on all nodes.
 #[operation(POST "/users/{id}/sign-out", ChangeAccounts, tag = "credentials",
-    responses((status = 204, description = "Ended")))]
+    responses((status = 204, description = "Sessions ended")))]
 async fn sign_out_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -361,7 +370,7 @@ pub(super) fn group_access_rules(context: &HttpContext) -> Vec<(AccessRule, Acco
 /// Lists access rules.
 #[operation(GET "/access-rules", Read, tag = "credentials")]
 async fn list_access_rules(State(context): State<Arc<HttpContext>>) -> Json<Vec<AccessRuleView>> {
-    let broken = |_| AccessRule { name: "cannot be read".to_owned(), ..AccessRule::default() };
+    let broken = |_| AccessRule { name: "(unreadable rule)".to_owned(), ..AccessRule::default() };
     let rules = context.directory.scan::<AccessRule>(&[]).into_iter();
     Json(
         rules
@@ -437,7 +446,7 @@ async fn put_rule(
     let list = rule.networks.join(", ");
     networks::check(context, &list)?;
     if list.contains('@') && !context.directory.supports_level(Relay::LEVEL) {
-        let text = "some nodes run a program that does not know groups of networks";
+        let text = "some nodes run a release that does not support network groups";
         return Err(Problem::invalid("networks", text).remedy("Update all nodes first.".to_owned()));
     }
     let expanded = context.directory.expand_network_groups(&list);
@@ -446,10 +455,13 @@ async fn put_rule(
         .filter_map(Network::parse)
         .any(|network| network.contains(client_address));
     if caller.account.is_some() && covers_web_ui && !rule.disabled && !inside {
-        return Err(Problem::invalid("networks", "this rule could lock you out of the pages")
-            .remedy(format!(
-                "Add a network with your address {client_address}, or use the command line."
-            )));
+        return Err(Problem::invalid(
+            "networks",
+            "this rule could lock you out of the admin console",
+        )
+        .remedy(format!(
+            "Add a network that contains your address {client_address}, or use the command line."
+        )));
     }
     let text = serde_json::to_string(&rule).map_err(|e| Problem::internal(&e.to_string()))?;
     let (space, key) = (DocumentSpace::AccessRule, id.as_bytes().to_vec());

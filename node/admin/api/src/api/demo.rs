@@ -82,16 +82,19 @@ async fn make_demo_users(
     Input(input): Input<DemoInput>,
 ) -> Result<Response, Problem> {
     if !(1..=MAX_DEMO_USERS).contains(&input.count) {
-        return Err(Problem::invalid("count", format!("from 1 to {MAX_DEMO_USERS}")));
+        return Err(Problem::invalid(
+            "count",
+            format!("the number of users must be between 1 and {MAX_DEMO_USERS}"),
+        ));
     }
     let default_count =
         if context.stores.level() >= Request::OBJECTS_LEVEL { DEFAULT_OBJECTS } else { 0 };
     let count = |field, wanted: Option<u32>| match wanted.unwrap_or(default_count) {
         1.. if default_count == 0 => {
-            Err(Problem::invalid(field, "some nodes run a program that knows no calendars"))
+            Err(Problem::invalid(field, "some nodes run a release that does not support calendars"))
         }
         count @ 0..=MAX_DEMO_OBJECTS => Ok(count),
-        _ => Err(Problem::invalid(field, format!("up to {MAX_DEMO_OBJECTS}"))),
+        _ => Err(Problem::invalid(field, format!("the number must not exceed {MAX_DEMO_OBJECTS}"))),
     };
     let (events, contacts) = (count("events", input.events)?, count("contacts", input.contacts)?);
     let domain = context

@@ -63,7 +63,8 @@ async fn apple_profile(
     let file = match signed {
         Some(Ok(signed)) => signed,
         Some(Err(error)) => {
-            tracing::warn!(target: "error", %error, "a profile for devices is not signed");
+            tracing::warn!(target: "error", %error, "cannot sign the device configuration \
+                profile; sending it unsigned");
             plist
         }
         None => plist,

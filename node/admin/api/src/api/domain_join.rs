@@ -31,7 +31,7 @@ const MAX_CA_BYTES: usize = 64 * 1024;
 fn join_target(location: &DirectoryLocation) -> Result<JoinTarget, Problem> {
     let domain = validate::line("domain", &location.domain)?;
     if domain.is_empty() {
-        return Err(Problem::invalid("domain", "the name of the directory's domain is missing"));
+        return Err(Problem::invalid("domain", "the Active Directory domain name is required"));
     }
     Ok(JoinTarget {
         controllers: validate::lines("controllers", &location.controllers)?,
@@ -47,10 +47,10 @@ fn join_target(location: &DirectoryLocation) -> Result<JoinTarget, Problem> {
 pub(super) fn credentials(input: AdministratorInput) -> Result<DirectoryCredentials, Problem> {
     let user = validate::line("user", &input.user)?;
     if user.is_empty() {
-        return Err(Problem::invalid("user", "the administrator's name is missing"));
+        return Err(Problem::invalid("user", "the administrator's user name is required"));
     }
     if input.password.is_empty() {
-        return Err(Problem::invalid("password", "the administrator's password is missing"));
+        return Err(Problem::invalid("password", "the administrator's password is required"));
     }
     Ok(DirectoryCredentials { user, password: input.password })
 }
@@ -325,7 +325,7 @@ fn host(field: &str, name: &str) -> Result<String, Problem> {
     if name.len() <= 253 && name.contains('.') && name.split('.').all(label) {
         Ok(name)
     } else {
-        Err(Problem::invalid(field, format!("{name:?} is not a full host name")))
+        Err(Problem::invalid(field, format!("{name:?} is not a fully qualified host name")))
     }
 }
 

@@ -99,8 +99,8 @@ async fn update_domain(
 ) -> Result<Json<DomainView>, Problem> {
     let before = find(&context, &caller, id)?;
     if before.primary && !input.primary {
-        return Err(Problem::invalid("primary", "exactly one domain is primary")
-            .remedy("Make another domain primary; this one then no longer is."));
+        return Err(Problem::invalid("primary", "exactly one domain must be the primary domain")
+            .remedy("Make another domain the primary domain instead."));
     }
     put(&context, &caller, validate_domain(&input, before.id)?).await
 }

@@ -33,7 +33,8 @@ pub(super) fn check_no_mail_interception(
         for owner in context.directory.accounts_by_address(&address) {
             let rights = || effective_rights(context, &owner);
             if owner.id != account.id && caller.check_can_modify(&owner, rights()).is_err() {
-                let text = format!("{address} is the address of an administrator above you");
+                let text =
+                    format!("{address} belongs to an administrator with more rights than you");
                 return Err(Problem::forbidden(&text));
             }
         }
@@ -83,7 +84,8 @@ pub(super) fn check_no_cross_domain_members(
 
 fn cross_domain_members_error() -> Problem {
     Problem::forbidden(
-        "members of another domain are in this group: administrators of one domain cannot give them rights or limits",
+        "this group has members in another domain: domain administrators cannot assign rights or \
+         restrictions to them",
     )
 }
 

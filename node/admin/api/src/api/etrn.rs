@@ -30,16 +30,22 @@ fn validate_server(
     before: Option<EtrnServer>,
 ) -> Result<EtrnServer, Problem> {
     let server = validate_relay(context, input.server, before.map(|before| before.server))?;
-    let server = server.ok_or_else(|| Problem::invalid("host", "which server is asked?"))?;
+    let server =
+        server.ok_or_else(|| Problem::invalid("host", "the server to poll is required"))?;
     let mut domains = Vec::new();
     for text in input.domains.iter().map(|text| text.trim()).filter(|text| !text.is_empty()) {
         domains.push(name::domain(text).ok_or_else(|| {
-            Problem::invalid("domains", format!("{text:?} is no domain such as example.com"))
+            Problem::invalid(
+                "domains",
+                format!("{text:?} is not a valid domain name, such as example.com"),
+            )
         })?);
     }
     if !(1..=EtrnServer::MAX_DOMAINS).contains(&domains.len()) {
-        let text =
-            format!("name the domains whose mail waits there, {} at most", EtrnServer::MAX_DOMAINS);
+        let text = format!(
+            "specify 1 to {} domains whose mail the server queues",
+            EtrnServer::MAX_DOMAINS
+        );
         return Err(Problem::invalid("domains", text));
     }
     if !(1..=24 * 60).contains(&input.every) {
@@ -47,8 +53,8 @@ fn validate_server(
     }
     let during = input.during.trim().to_lowercase();
     if !during.is_empty() && context.directory.time_range(&during)?.is_none() {
-        return Err(Problem::invalid("during", format!("there are no times called {during}"))
-            .remedy("Give them a name on the page Networks and times first.".to_owned()));
+        return Err(Problem::invalid("during", format!("there is no schedule named {during}"))
+            .remedy("Create it first under System › Networks and schedules.".to_owned()));
     }
     let description = validate::line("description", &input.description)?;
     let (interval_minutes, disabled) = (input.every, input.disabled);
@@ -62,7 +68,7 @@ async fn put(
     input: EtrnServerInput,
 ) -> Result<Json<EtrnServerView>, Problem> {
     let etrn = validate_server(context, input, context.directory.get(id).ok().flatten())?;
-    let text = format!("mail of {} waits at {}", etrn.domains.join(", "), etrn.server.host);
+    let text = format!("set ETRN polling for {} at {}", etrn.domains.join(", "), etrn.server.host);
     apply_audited(context, caller, Change::put(id, &etrn), text).await?;
     Ok(Json(view((id, etrn))))
 }
@@ -72,7 +78,7 @@ fn find(context: &HttpContext, id: Uuid) -> Result<EtrnServer, Problem> {
 }
 
 fn not_found() -> Problem {
-    Problem::not_found("server where mail waits")
+    Problem::not_found("ETRN server")
 }
 
 /// Lists the servers that are polled with ETRN.
@@ -120,7 +126,7 @@ async fn remove_etrn_server(
         Ok(etrn) => etrn.ok_or_else(not_found)?.server.host,
         Err(_) => id.to_string(),
     };
-    let text = format!("{name} is not asked for mail any more");
+    let text = format!("removed the ETRN server {name}");
     apply_audited(&context, caller, Change::remove::<EtrnServer>(id), text).await?;
     Ok(StatusCode::NO_CONTENT)
 }

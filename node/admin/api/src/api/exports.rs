@@ -50,9 +50,9 @@ impl ExportSlot {
         if who.is_some()
             && running.iter().filter(|other| **other == who).count() >= MAX_EXPORTS_PER_USER
         {
-            let text = format!("{MAX_EXPORTS_PER_USER} exports of yours are running");
+            let text = format!("you already have {MAX_EXPORTS_PER_USER} exports running");
             return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, "busy", text)
-                .remedy("Wait until one has ended."));
+                .remedy("Wait until one of them has finished."));
         }
         running.push(who);
         Ok(Self(who))
@@ -83,11 +83,11 @@ async fn export(
     let export = MailboxExport { stores: context.stores.clone(), mailboxes, format, packing, now };
     if export.is_too_large().await? {
         let text = format!(
-            "more than {} messages are too many for a Maildir in a ZIP file",
+            "a Maildir export in a ZIP file is limited to {} messages",
             MailboxExport::MAX_FILES
         );
         return Err(Problem::invalid("format", text)
-            .remedy("Take mbox, or have it written by `posthouse export`."));
+            .remedy("Choose the mbox format, or use `posthouse export`."));
     }
     // Write the audit entry first, so that no export goes unrecorded.
     context
@@ -138,7 +138,7 @@ async fn export_own_mailbox(
         .as_ref()
         .ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
     if caller.uses_app_password {
-        return Err(Problem::forbidden("an application password does not take a whole mailbox"));
+        return Err(Problem::forbidden("an app password cannot be used to export a mailbox"));
     }
     let name = accounts::qualified_name(&context, account);
     export(

@@ -33,25 +33,26 @@ pub(crate) fn set(
     let (writers, text) = match senders {
         Senders::Directory if local_setting == Ok(None) => return Ok(Vec::new()),
         now if now == for_group(context, group) => return Ok(Vec::new()),
-        Senders::Directory => (None, "whom the directory says"),
+        Senders::Directory => (None, "as defined in the directory"),
         Senders::Anyone => (Some(SenderRestrictions::default()), "everybody"),
         Senders::Inside => (
             Some(SenderRestrictions { authenticated_only: true, ..SenderRestrictions::default() }),
-            "whoever signs on here",
+            "authenticated users",
         ),
         Senders::Members => (
             Some(SenderRestrictions {
                 only: Some(vec![group.id]),
                 ..SenderRestrictions::default()
             }),
-            "its members",
+            "group members",
         ),
         Senders::Some => {
-            let text =
-                "only a directory names single senders: anyone, inside, members or directory";
+            let text = "only a directory can define individual senders: use anyone, inside, \
+                members or directory";
             return Err(Problem::invalid("senders", text));
         }
     };
-    let text = format!("to group {} may write: {text}", qualified_name(context, group));
+    let text =
+        format!("set the allowed senders of the group {}: {text}", qualified_name(context, group));
     Ok(vec![SenderRestrictions::set(group.id, writers.as_ref()), Change::Audit(text)])
 }

@@ -249,9 +249,11 @@ async fn remove_group(
     let account = accounts::find_modifiable(&context, &caller, "group", id)?;
     let rules = credentials::group_access_rules(&context);
     if let Some((rule, _)) = rules.iter().find(|(_, group)| *group == account.id) {
-        let text = format!("the access rule {:?} is for this group", rule.name);
-        return Err(Problem::new(StatusCode::CONFLICT, "has_access_rule", text)
-            .remedy("Without the group it would forbid its members nothing: remove the rule first, or give it another group."));
+        let text = format!("the access rule {:?} applies to this group", rule.name);
+        return Err(Problem::new(StatusCode::CONFLICT, "has_access_rule", text).remedy(
+            "Without the group, the rule would no longer restrict its members. Delete \
+                the rule first, or assign another group to it.",
+        ));
     }
     accounts::remove(&context, &caller, &account).await?;
     Ok(StatusCode::NO_CONTENT)

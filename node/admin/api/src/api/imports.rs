@@ -41,7 +41,7 @@ async fn import_users(
     if input.make.len() > MAX_CREATED_PER_REQUEST {
         return Err(Problem::invalid(
             "make",
-            format!("at most {MAX_CREATED_PER_REQUEST} lines at a time"),
+            format!("at most {MAX_CREATED_PER_REQUEST} lines can be imported in one request"),
         ));
     }
     let mut table = read_table(&input.text).map_err(|reason| Problem::invalid("text", reason))?;

@@ -16,7 +16,7 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 fn describe(mail: &LeaverMail) -> String {
     match mail {
-        LeaverMail::Keep => "kept in the mailbox".to_owned(),
+        LeaverMail::Keep => "delivered to the mailbox".to_owned(),
         LeaverMail::Forward { to, copy: false } => format!("forwarded to {to}"),
         LeaverMail::Forward { to, copy: true } => {
             format!("forwarded to {to}, with a copy in the mailbox")
@@ -80,7 +80,8 @@ fn validate_policy(
                 && to.contains('@')
                 && aliases::is_restricted_list_in_other_domain(context, caller, &to)
             {
-                let text = "a list in another domain is not open to everybody";
+                let text =
+                    "a distribution group in another domain does not accept mail from all senders";
                 return Err(Problem::forbidden(text));
             }
             Some(LeaverMail::Forward { to, copy: input.copy })
@@ -106,12 +107,12 @@ fn validate_forward_target(
     };
     let found = context.directory.resolve(&address);
     match (found.local_domain, found.targets.as_slice()) {
-        _ if to.is_empty() => Err(bad("somebody must get the mail")),
-        (_, []) => Err(bad("nobody gets mail by this address")),
-        (false, _) if !outside => Err(bad("this address is not in a domain of ours")
-            .remedy("Let the domain forward mail of leavers to other domains first.")),
+        _ if to.is_empty() => Err(bad("a forwarding address is required")),
+        (_, []) => Err(bad("this address has no recipients")),
+        (false, _) if !outside => Err(bad("this address is not in a local domain")
+            .remedy("First allow external forwarding for departed users in the domain.")),
         (true, [DeliveryTarget::Mailbox(only)]) if Some(*only) == own => {
-            Err(bad("this is the mailbox of the one who leaves"))
+            Err(bad("this address belongs to the departing user's own mailbox"))
         }
         _ => Ok(to),
     }
@@ -139,7 +140,7 @@ async fn set_user_leaver_mail(
 ) -> Result<Json<LeaverMailView>, Problem> {
     let account = accounts::find_modifiable(&context, &caller, "user", id)?;
     if input.outside.is_some() {
-        return Err(Problem::invalid("outside", "this is said for a whole domain"));
+        return Err(Problem::invalid("outside", "this option can be set only for a whole domain"));
     }
     let policy = context.directory.leaver_policy(account.domain)?;
     let mail = validate_policy(
@@ -151,8 +152,8 @@ async fn set_user_leaver_mail(
         Some(account.id),
     )?;
     let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
-    let holds = mail.as_ref().map_or_else(|| "what the domain says".to_owned(), describe);
-    let text = format!("mail for {name}, once the user has left: {holds}");
+    let holds = mail.as_ref().map_or_else(|| "the domain's default".to_owned(), describe);
+    let text = format!("set the offboarding mail policy of {name}: {holds}");
     let changes = vec![LeaverMail::set(account.id, mail.as_ref()), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
     user_policy_view(&context, &account)
@@ -184,7 +185,7 @@ async fn set_domain_leaver_mail(
     let mail =
         validate_policy(&input, &context, &caller, domain.id, outside, None)?.unwrap_or_default();
     let text = format!(
-        "mail for those who left {}: {}; {} be forwarded to other domains",
+        "set the offboarding mail policy of {}: {}; mail {} be forwarded to external domains",
         domain.name,
         describe(&mail),
         if outside { "may" } else { "must not" }

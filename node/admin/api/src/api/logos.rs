@@ -69,21 +69,20 @@ async fn put(
 ) -> Result<Json<AppearanceForm>, Problem> {
     if image.len() > MAX_LOGO_BYTES {
         let text = format!("the logo is larger than {} KB", MAX_LOGO_BYTES >> 10);
-        return Err(
-            Problem::invalid("logo", text).remedy("Save it smaller: it is shown 40 points high.")
-        );
+        return Err(Problem::invalid("logo", text)
+            .remedy("Use a smaller image: the logo is displayed 40 pixels high."));
     }
     let image = Some(image).filter(|image| !image.is_empty());
     if image.is_some_and(|image| media_type(image).is_none()) {
-        return Err(Problem::invalid("logo", "this is no PNG, JPEG or SVG")
-            .remedy("Save the logo as one of these."));
+        return Err(Problem::invalid("logo", "the file is not a PNG, JPEG or SVG image")
+            .remedy("Save the logo in one of these formats."));
     }
     let logo = image.map(|image| blake3::hash(image).to_hex().chars().take(32).collect());
     let appearance = Appearance { logo, ..context.directory.configured_appearance(scope.domain) };
     let text = image.map(|image| STANDARD.encode(image));
     let changes =
         vec![Appearance::set_logo(scope.domain, text.as_deref()), appearance.set(scope.domain)];
-    let what = if image.is_some() { "was set" } else { "is gone" };
+    let what = if image.is_some() { "was set" } else { "was removed" };
     apply_audited(
         context,
         caller,

@@ -36,7 +36,7 @@ async fn set_senders(
         .normalize(|name| context.directory.network_group(name) != Ok(None))
         .map_err(|(field, error)| Problem::invalid(field, &error))?;
     let text = format!(
-        "lists of senders{suffix}: {} allowed, {} blocked",
+        "set the allow and block lists{suffix}: {} allowed, {} blocked",
         list.allow.len(),
         list.block.len()
     );
@@ -126,7 +126,7 @@ async fn put_mail_rules(
     Input(MailRules { rules }): Input<MailRules>,
 ) -> Result<Json<MailRules>, Problem> {
     if rules.len() > MAX_RULES {
-        return Err(Problem::invalid("rules", format!("at most {MAX_RULES} rules")));
+        return Err(Problem::invalid("rules", format!("at most {MAX_RULES} rules are allowed")));
     }
     if let Some(problem) = rules.iter().find_map(MailRule::validation_error) {
         return Err(Problem::invalid("rules", &problem));
@@ -146,7 +146,7 @@ async fn put_mail_rules(
         }
     }
     let names: Vec<&str> = rules.iter().map(|rule| rule.name.as_str()).take(20).collect();
-    let text = format!("rules for mail from outside: {}", names.join(", "));
+    let text = format!("set the rules for inbound mail: {}", names.join(", "));
     let changes = vec![rules::set_mail_rules(&rules), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
     Ok(Json(MailRules { rules }))
@@ -188,18 +188,20 @@ async fn set_user_rules(
         before.filter(|one| UserRules::from_script(&one.text).is_none() && !one.text.is_empty());
     if (before.is_none() || by_hand.is_some()) && all.len() >= MAX_SCRIPTS {
         let text = format!(
-            "there are {MAX_SCRIPTS} scripts already, and none that was written by hand is overwritten"
+            "the limit of {MAX_SCRIPTS} Sieve scripts is reached, and manually written scripts \
+             are never overwritten"
         );
-        let remedy = "Remove one with the program that you write scripts with.";
+        let remedy = "Delete a script with your Sieve client.";
         return Err(Problem::invalid("rules", text).remedy(remedy));
     }
     if let Some(script) = by_hand {
         let mut names = (1..=MAX_SCRIPTS).map(|number| match number {
-            1 => format!("{WEB_UI_SCRIPT} (by hand)"),
-            _ => format!("{WEB_UI_SCRIPT} (by hand, {number})"),
+            1 => format!("{WEB_UI_SCRIPT} (manual)"),
+            _ => format!("{WEB_UI_SCRIPT} (manual, {number})"),
         });
         let name = names.find(|name| all.iter().all(|script| script.name != *name));
-        let name = name.ok_or_else(|| Problem::internal("no name is free for a script"))?;
+        let name =
+            name.ok_or_else(|| Problem::internal("no unused Sieve script name is available"))?;
         changes.push(StoredScript { name, active: false, ..script.clone() }.put(owner));
     }
     let forwards = wanted.forwarding_addresses();
@@ -207,8 +209,9 @@ async fn set_user_rules(
     changes.push(script.put(owner));
     if !forwards.is_empty() {
         let suffix = accounts::qualified_name(context, account);
-        let text = format!("mail rules of {suffix} pass mail on to {}", forwards.join(", "));
-        tracing::info!(target: "security", ?actor, "{text}");
+        let text = format!("the mail rules of {suffix} forward mail to {}", forwards.join(", "));
+        let name = crate::api::audit::actor_name(context, &actor);
+        tracing::info!(target: "security", actor = %name, "{text}");
         changes.push(Change::Audit(text));
     }
     context.directory.change(actor, Change::All(changes)).await?;

@@ -63,7 +63,7 @@ async fn store(
     options: &SourceOptions,
 ) -> Result<(), Problem> {
     let value = (*options != SourceOptions::default()).then(|| options.to_document());
-    let text = format!("changed the mapping of the source {}", spec.name);
+    let text = format!("changed the attribute mapping of the directory connection {}", spec.name);
     let change = Change::All(vec![
         Change::PutDocument {
             space: DocumentSpace::SourceOptions,
@@ -124,7 +124,7 @@ async fn choose_entries(
     let spec = find(&context, id)?;
     let mut options = stored_options(&context, &spec)?;
     if input.entries.len() > 100 {
-        return Err(Problem::invalid("entries", "at most 100 at a time"));
+        return Err(Problem::invalid("entries", "at most 100 entries are allowed in one request"));
     }
     for entry in &input.entries {
         let key = match input
@@ -210,21 +210,23 @@ async fn fetch_preview(
 ) -> Result<SourceEntryPreview, Problem> {
     let entry = crate::validate::line("entry", entry)?;
     if entry.is_empty() {
-        return Err(Problem::invalid("entry", "which entry?"));
+        return Err(Problem::invalid("entry", "a directory entry is required"));
     }
     let password = context
         .auth
         .unseal(SourceSpec::SECRET_CONTEXT, &spec.bind_secret)
         .and_then(|secret| String::from_utf8(secret).ok())
-        .ok_or_else(|| Problem::invalid("bind_password", "the stored password cannot be read"))?;
+        .ok_or_else(|| {
+            Problem::invalid("bind_password", "the stored password cannot be decrypted")
+        })?;
     let found = context.sources.preview_entry(spec.clone(), options, password, entry.clone());
     let found = found.await.map_err(sync_error)?;
     found.ok_or_else(|| {
         Problem::new(
             axum::http::StatusCode::NOT_FOUND,
             "no_entry",
-            format!("the directory has no {entry} that would be mapped"),
+            format!("the directory has no entry {entry} that would be synchronised"),
         )
-        .remedy("Check the name, the bases and the filters.")
+        .remedy("Check the name, the search bases and the filters.")
     })
 }

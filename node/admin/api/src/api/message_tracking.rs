@@ -103,7 +103,7 @@ async fn list_messages(
     ];
     let what = what.filter(|what| !what.is_empty());
     if what.as_deref().is_some_and(|what| !known.contains(&what)) {
-        return Err(Problem::invalid("what", "this is none of the things that happen to messages"));
+        return Err(Problem::invalid("what", "the value is not a known message tracking event"));
     }
     let search = MessageSearch { text, what, junk, since, before, limit };
     Ok(Json(context.mail.messages(search).await))
@@ -146,7 +146,10 @@ async fn correct_message(
     let correction = context.mail.correct(id.clone(), spam).await;
     let correction = correction.ok_or_else(|| Problem::not_found("message"))?;
     if correction.problem.is_empty() {
-        let text = format!("message {id} is learnt as {}", if spam { "spam" } else { "wanted" });
+        let text = format!(
+            "trained the spam filter on message {id} as {}",
+            if spam { "spam" } else { "not spam" }
+        );
         context.directory.change(caller.actor, Change::Audit(text)).await?;
     }
     Ok(Json(correction))

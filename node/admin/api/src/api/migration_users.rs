@@ -70,9 +70,9 @@ async fn add_migration_users(
             // columns were swapped.
             Problem::invalid(
                 "people",
-                format!("person {} of the list is no user here", people.len() + 1),
+                format!("entry {} of the list is not a user on this server", people.len() + 1),
             )
-            .remedy("Make or import the user first. Nobody was added.")
+            .remedy("Create or import the user first. No users were added.")
         })?;
         people.push(NewMigrationUser {
             account: account.id.0,
@@ -123,7 +123,7 @@ async fn migration_user_report(
 ) -> Result<Json<MigrationReport>, Problem> {
     let report = migrations(&context).report(id, user).await?;
     let account = context.directory.account(AccountId(user)).ok_or(Problem::not_found("user"))?;
-    let line = format!("read the report on the move of {}", address(&context, &account));
+    let line = format!("viewed the migration report of {}", address(&context, &account));
     context.directory.change(caller.actor, Change::Audit(line)).await?;
     Ok(Json(report))
 }

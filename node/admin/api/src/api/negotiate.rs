@@ -52,7 +52,7 @@ pub(super) fn is_offered(context: &HttpContext, peer: &Peer) -> bool {
 /// Signs in with a Kerberos ticket (RFC 4559), or with NTLM if it is enabled. A request without a
 /// token receives a challenge.
 #[operation(GET "/session/negotiate", Anonymous, tag = "session",
-    responses((status = 200, body = WhoAmI), (status = 401, description = "Token wanted, or refused")))]
+    responses((status = 200, body = WhoAmI), (status = 401, description = "A token is required, or the token was rejected")))]
 pub(crate) async fn negotiate(
     State(context): State<Arc<HttpContext>>,
     peer: Peer,
@@ -116,7 +116,8 @@ fn authorization(
     let Some(scheme) = schemes.find(|scheme| scheme.name().eq_ignore_ascii_case(name)) else {
         return Ok(None);
     };
-    let bad = |_| Problem::new(StatusCode::BAD_REQUEST, "bad_request", "the token is not base64");
+    let bad =
+        |_| Problem::new(StatusCode::BAD_REQUEST, "bad_request", "the token is not valid Base64");
     Ok(Some((scheme, STANDARD.decode(token.trim()).map_err(bad)?)))
 }
 

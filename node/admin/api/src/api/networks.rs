@@ -13,8 +13,10 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 pub(super) fn check(context: &HttpContext, networks: &str) -> Result<(), Problem> {
     network_group_names(networks).map_err(|error| Problem::invalid("networks", &error))?;
     match context.directory.find_unknown_network_group(networks) {
-        Some(name) => Err(Problem::invalid("networks", format!("there is no group @{name}"))
-            .remedy("Make it on the page Networks and times first.".to_owned())),
+        Some(name) => {
+            Err(Problem::invalid("networks", format!("there is no network group @{name}"))
+                .remedy("Create it first under System › Networks and schedules.".to_owned()))
+        }
         None => Ok(()),
     }
 }
@@ -46,7 +48,10 @@ async fn put_networks(
 ) -> Result<Json<NetworkGroupView>, Problem> {
     let name = name.trim_start_matches('@').to_lowercase();
     if !NetworkGroup::is_valid_name(&name) {
-        return Err(Problem::invalid("name", "a name has letters, digits, -, _ and . only"));
+        return Err(Problem::invalid(
+            "name",
+            "the name may contain only letters, digits, hyphens, underscores and dots",
+        ));
     }
     let networks = validate::line("networks", &input.networks)?;
     check(&context, &networks)?;
@@ -64,11 +69,12 @@ async fn remove_networks(
     PathParams(name): PathParams<String>,
 ) -> Result<StatusCode, Problem> {
     if context.directory.network_group(&name) == Ok(None) {
-        return Err(Problem::not_found("group of networks"));
+        return Err(Problem::not_found("network group"));
     }
     let uses = uses(&context, &name);
     if !uses.is_empty() {
-        let text = format!("it is named by {}: take it out there first", uses.join(", "));
+        let text =
+            format!("the network group is used by {}: remove it there first", uses.join(", "));
         return Err(Problem::invalid("name", &text));
     }
     context

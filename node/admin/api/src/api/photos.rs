@@ -44,12 +44,13 @@ async fn put_photo(
     body: Bytes,
 ) -> Result<StatusCode, Problem> {
     if !body.starts_with(JPEG_MAGIC) {
-        return Err(Problem::invalid("photo", "this is no JPEG").remedy("Save the photo as JPEG."));
+        return Err(Problem::invalid("photo", "the file is not a JPEG image")
+            .remedy("Save the photo as JPEG."));
     }
     if body.len() > Person::MAX_PHOTO {
         let text = format!("the photo is larger than {} KiB", Person::MAX_PHOTO / 1024);
         return Err(Problem::invalid("photo", text)
-            .remedy("Save it smaller: 400 by 400 points are plenty."));
+            .remedy("Use a smaller image: 400 by 400 pixels is sufficient."));
     }
     put(&context, &caller, id, body.to_vec()).await
 }

@@ -13,7 +13,7 @@ use super::{accounts, networks};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// Lists the accounts that may act as other users.
-#[operation(GET "/proxies", Read, tag = "sign-on")]
+#[operation(GET "/proxies", Read, tag = "authentication")]
 async fn list_proxies(State(context): State<Arc<HttpContext>>) -> Json<Vec<ProxyView>> {
     let named = |id: &Uuid| context.directory.account(AccountId(*id)).map(|one| one.name.clone());
     let view = |(id, grant): (AccountId, ProxyGrant)| {
@@ -39,7 +39,7 @@ async fn list_proxies(State(context): State<Arc<HttpContext>>) -> Json<Vec<Proxy
 
 /// Lets a user, or the members of a group, sign in as other users with a SASL authorization
 /// identity. Every use is recorded in the audit log.
-#[operation(PUT "/proxies/{id}", Full, tag = "sign-on",
+#[operation(PUT "/proxies/{id}", Full, tag = "authentication",
     responses((status = 204, description = "Granted")))]
 async fn grant_proxy(
     State(context): State<Arc<HttpContext>>,
@@ -69,8 +69,8 @@ async fn grant_proxy(
 }
 
 /// Revokes the right to act as other users.
-#[operation(DELETE "/proxies/{id}", Full, tag = "sign-on",
-    responses((status = 204, description = "Taken back")))]
+#[operation(DELETE "/proxies/{id}", Full, tag = "authentication",
+    responses((status = 204, description = "Revoked")))]
 async fn revoke_proxy(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

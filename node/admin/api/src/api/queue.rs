@@ -107,7 +107,7 @@ pub(crate) async fn entries(
         {
             Ok(Response::Spool(entries)) => found.extend(entries),
             Ok(other) => {
-                let text = format!("unexpected answer of the store: {other:?}");
+                let text = format!("the store returned an unexpected response: {other:?}");
                 return Err(Problem::internal(&text));
             }
             Err(problem) => failed = Some(problem),
@@ -132,7 +132,7 @@ async fn list_queue(
 
 /// Retries all queued messages now.
 #[operation(POST "/queue/retry", Full, without_quorum, tag = "queue",
-    responses((status = 204, description = "Due now")))]
+    responses((status = 204, description = "Retry scheduled")))]
 async fn retry_queue(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -140,13 +140,13 @@ async fn retry_queue(
     for store in context.stores.all() {
         send_request(&context, store, Request::SpoolRetry { id: None }).await?;
     }
-    audit(&context, &caller, "retried the whole queue".to_owned()).await?;
+    audit(&context, &caller, "retried all queued messages".to_owned()).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Retries one queued message now.
 #[operation(POST "/queue/{id}/retry", Full, without_quorum, tag = "queue",
-    responses((status = 204, description = "Due now")))]
+    responses((status = 204, description = "Retry scheduled")))]
 async fn retry_entry(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -155,7 +155,7 @@ async fn retry_entry(
     let id = SpoolId(id);
     check_exists(&context, id).await?;
     send_request(&context, id.store(), Request::SpoolRetry { id: Some(id) }).await?;
-    audit(&context, &caller, format!("retried message {} of the queue", id.0)).await?;
+    audit(&context, &caller, format!("retried queued message {}", id.0)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -169,7 +169,7 @@ async fn remove_entry(
 ) -> Result<StatusCode, Problem> {
     let id = SpoolId(id);
     check_exists(&context, id).await?;
-    audit(&context, &caller, format!("removes message {} from the queue", id.0)).await?;
+    audit(&context, &caller, format!("requested the deletion of queued message {}", id.0)).await?;
     send_request(&context, id.store(), Request::SpoolRemove { id }).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -33,13 +33,13 @@ pub(super) fn validate_relay(
         name::domain(text).or_else(|| Some(text.parse::<std::net::IpAddr>().ok()?.to_string()))
     };
     let host = is_host(input.host.trim()).ok_or_else(|| {
-        Problem::invalid("host", "this is no host name such as mail.provider.example")
+        Problem::invalid("host", "enter a valid host name, such as mail.provider.example")
     })?;
     let tls = match input.tls {
         RelayTlsMode::StartTls => RelayTls::StartTls,
         RelayTlsMode::Tls => RelayTls::Tls,
         RelayTlsMode::None if !user.is_empty() => {
-            let text = "a password needs a protected connection: choose tls or starttls";
+            let text = "authentication requires an encrypted connection: choose tls or starttls";
             return Err(Problem::invalid("tls", text));
         }
         RelayTlsMode::None => RelayTls::None,
@@ -57,7 +57,7 @@ pub(super) fn validate_relay(
         // A stored password is reused only for the same host and user name.
         (None, Some(before)) => before.password,
         (None, None) => {
-            return Err(Problem::invalid("password", "the sign-on needs a password"));
+            return Err(Problem::invalid("password", "a password is required for authentication"));
         }
     };
     let default_port = match (tls, user.is_empty()) {
@@ -89,10 +89,10 @@ async fn set(
     let relay =
         validate_relay(context, input, context.directory.configured_relay(domain).ok().flatten())?;
     let route = relay.as_ref().map_or_else(
-        || "goes to the mail hosts of its domains".to_owned(),
-        |relay| format!("goes by {}:{}", relay.host, relay.port),
+        || "is delivered directly to the recipients' MX hosts".to_owned(),
+        |relay| format!("is sent through the smart host {}:{}", relay.host, relay.port),
     );
-    let text = format!("mail for outside{scope} {route}");
+    let text = format!("outbound mail{scope} {route}");
     apply_audited(context, caller, Relay::set(domain, relay.as_ref()), text).await?;
     Ok(view(context.directory.configured_relay(domain)?))
 }
@@ -111,11 +111,14 @@ async fn test_relay(
     };
     let recipient = validate::line("recipient", &input.recipient)?;
     if !is_address(&recipient) {
-        return Err(Problem::invalid("recipient", "this is no address such as name@example.com"));
+        return Err(Problem::invalid(
+            "recipient",
+            "enter a valid address, such as name@example.com",
+        ));
     }
     let relay = context.directory.configured_relay(domain.as_ref().map(|domain| domain.id))?;
     let Some(relay) = relay else {
-        return Err(Problem::invalid("domain", "no relay host is set: save one first"));
+        return Err(Problem::invalid("domain", "no smart host is configured: save one first"));
     };
     let name =
         domain.map_or_else(|| context.directory.cluster_name(), |domain| domain.name.clone());
@@ -160,9 +163,12 @@ async fn set_split_domain_host(
     )?;
     let text = match &relay {
         Some(relay) => {
-            format!("other recipients of {} are at {}:{}", domain.name, relay.host, relay.port)
+            format!(
+                "set the split-domain server of {} to {}:{}",
+                domain.name, relay.host, relay.port
+            )
         }
-        None => format!("other recipients of {} are unknown", domain.name),
+        None => format!("removed the split-domain server of {}", domain.name),
     };
     apply_audited(&context, caller, Relay::set_split_domain_host(domain.id, relay.as_ref()), text)
         .await?;

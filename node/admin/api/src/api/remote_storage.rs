@@ -49,7 +49,8 @@ async fn run_test(input: StorageTestInput) -> posthouse_remote_storage::Result<u
         let read = storage.read(&name, 1024).await;
         storage.remove(&name).await?;
         if read? != name {
-            return Err(StorageErrorKind::Failed.error("It does not give back what was written"));
+            return Err(StorageErrorKind::Failed
+                .error("The test file that was read back differs from the one that was written"));
         }
     }
     Ok(entries)

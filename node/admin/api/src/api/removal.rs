@@ -78,9 +78,10 @@ pub(super) fn check_not_being_removed(
     if context.directory.mailbox_transfer(account)?.is_none() {
         return Ok(());
     }
-    let text = "the user is being removed: somebody else gets the mailbox".to_owned();
+    let text = "the user is being deleted, and the mailbox is being transferred to another user"
+        .to_owned();
     Err(conflict("being_removed", text)
-        .remedy("Add a new user, and move the messages back in a mail program."))
+        .remedy("Add a new user, and move the messages back with a mail client."))
 }
 
 fn conflict(code: &str, message: String) -> Problem {
@@ -94,7 +95,8 @@ fn conflict(code: &str, message: String) -> Problem {
 /// messages. The user's `successor` field shows the progress. If the request is repeated with a
 /// different `mail_to`, that user receives the remainder.
 #[operation(DELETE "/users/{id}", ChangeAccounts, tag = "users",
-    responses((status = 200, body = RemovalView, description = "With `dry_run`; or the account is not removed yet"), (status = 204, description = "Removed")))]
+    responses((status = 200, body = RemovalView, description = "The result of `dry_run`, or the \
+        account has not been deleted yet"), (status = 204, description = "Removed")))]
 async fn remove_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -161,13 +163,16 @@ fn check(
     if removal.remove_mailbox && removal.mail_to.is_some() {
         return Err(Problem::invalid(
             "mail_to",
-            "a mailbox is removed or goes to somebody, not both",
+            "a mailbox can be either deleted or transferred to another user, not both",
         ));
     }
     if stays && with_mailbox {
-        let text = format!("{name} is still in the external directory and needs the mailbox");
+        let text = format!(
+            "{name} still exists in the external directory, so the mailbox is still required"
+        );
         return Err(conflict("mapped", text).remedy(
-            "Delete the user there first. To keep somebody out at once, disable the user here.",
+            "Delete the user in the directory first. To block access immediately, disable the \
+             user here.",
         ));
     }
     if with_mailbox {
@@ -175,9 +180,11 @@ fn check(
     }
     if !with_mailbox && let Some(ongoing) = context.directory.mailbox_transfer(account.id)? {
         let to = transfer_view(context, ongoing).name;
-        let text = format!("{name} is being removed: the mailbox goes to {to}");
-        return Err(conflict("being_removed", text)
-            .remedy("Wait until all messages are there, or say what becomes of the rest."));
+        let text = format!("{name} is being deleted: the mailbox is being transferred to {to}");
+        return Err(conflict("being_removed", text).remedy(
+            "Wait until the transfer is complete, or specify what to do with the \
+                remaining messages.",
+        ));
     }
     let all = context.directory.mailbox_transfers();
     if let Some((owner, _)) = all.iter().find(|(_, transfer)| transfer.to == account.id) {
@@ -188,8 +195,9 @@ fn check(
             .account(*owner)
             .map(|owner| address_or_name(context, &owner))
             .or(retained);
-        let text = format!("{name} is about to get the mailbox of {}", owner.unwrap_or_default());
-        return Err(conflict("is_successor", text).remedy("Wait until all messages are there."));
+        let text =
+            format!("the mailbox of {} is being transferred to {name}", owner.unwrap_or_default());
+        return Err(conflict("is_successor", text).remedy("Wait until the transfer is complete."));
     }
     Ok(())
 }
@@ -199,7 +207,7 @@ async fn usage(context: &HttpContext, account: AccountId) -> Result<(Quota, Usag
         StoreResponse::Quota { quota, usage } => Ok((quota, usage)),
         StoreResponse::Refused(Refusal::NoSuchMailbox(_)) => Ok(Default::default()),
         StoreResponse::Refused(refusal) => Err(refusal.into()),
-        _ => Err(Problem::internal("the store gave a wrong answer")),
+        _ => Err(Problem::internal("the store returned an unexpected response")),
     }
 }
 
@@ -214,10 +222,12 @@ pub(super) async fn plan_transfer(
     let name = address_or_name(context, target);
     let bad = |text: String| Problem::invalid("mail_to", text);
     if target.id == id {
-        return Err(bad("this is the user who is removed".to_owned()));
+        return Err(bad(
+            "a mailbox cannot be transferred to the user who is being deleted".to_owned()
+        ));
     }
     if context.directory.mailbox_transfer(target.id)?.is_some() {
-        return Err(bad(format!("{name} is being removed, too")));
+        return Err(bad(format!("{name} is also being deleted")));
     }
     let (quota, current) = usage(context, target.id).await?;
     let exceeds = |limit: Option<u64>, current: u64, more: u64| {
@@ -228,12 +238,13 @@ pub(super) async fn plan_transfer(
     {
         let mib = |bytes: u64| bytes.div_ceil(1 << 20);
         let text = format!(
-            "the mailbox of {name} has no room for {} messages with {} MiB more",
+            "the quota of {name} is too small for another {} messages ({} MiB)",
             used.items,
             mib(used.bytes)
         );
         return Err(conflict("over_quota", text).field("mail_to").remedy(format!(
-            "Allow {name} at least {} MiB and {} messages, or choose somebody else.",
+            "Increase the quota of {name} to at least {} MiB and {} messages, or choose another \
+             user.",
             mib(current.bytes + used.bytes),
             current.items + used.items
         )));
@@ -259,7 +270,7 @@ async fn unused_folder_name(
     let folders = match context.stores.request(request).await? {
         StoreResponse::Folders(folders) => folders,
         StoreResponse::Refused(refusal) => return Err(refusal.into()),
-        _ => return Err(Problem::internal("the store gave a wrong answer")),
+        _ => return Err(Problem::internal("the store returned an unexpected response")),
     };
     let is_free = |name: &String| folders.iter().all(|folder| folder.name != *name);
     let numbered = (2..).map(|number| format!("{name} ({number})"));
@@ -275,7 +286,10 @@ async fn start_transfer(
 ) -> Result<(), Problem> {
     let (name, to) =
         (address_or_name(context, account), transfer_view(context, transfer.clone()).name);
-    let text = format!("removes {name}; {to} gets the mailbox as \"{}\"", transfer.folder);
+    let text = format!(
+        "started deleting {name}; the mailbox is transferred to {to} as \"{}\"",
+        transfer.folder
+    );
     let state = AccountState::Disabled("being removed".to_owned());
     let changes = vec![
         Change::SetState { account: account.id, state },

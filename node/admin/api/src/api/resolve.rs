@@ -38,7 +38,7 @@ async fn resolve_address(
                     .is_some_and(|name| known.name == *name || known.aliases.contains(name))
         });
         if !is_own_domain {
-            return Err(Problem::forbidden("you may check addresses of your own domain only"));
+            return Err(Problem::forbidden("you can look up addresses only in your own domain"));
         }
     }
     let found = context.directory.resolve(&address);

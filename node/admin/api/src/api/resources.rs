@@ -53,7 +53,7 @@ fn booking_changes(
         Some(_) => {
             return Err(Problem::invalid(
                 "window_days",
-                format!("from 1 to {MAX_WINDOW_DAYS} days"),
+                format!("the booking window must be between 1 and {MAX_WINDOW_DAYS} days"),
             ));
         }
     };
@@ -217,7 +217,10 @@ fn validate_principals(
     ids: &[Uuid],
 ) -> Result<Vec<AccountId>, Problem> {
     if ids.len() > MAX_MANAGERS {
-        return Err(Problem::invalid(field, format!("at most {MAX_MANAGERS}: use a group")));
+        return Err(Problem::invalid(
+            field,
+            format!("at most {MAX_MANAGERS} entries are allowed: use a group"),
+        ));
     }
     let mut found = Vec::new();
     for id in ids {

@@ -88,10 +88,8 @@ async fn saved_folders(
     let repository = context.plans().repository(plan)?;
     let point = repository.point(id).await?;
     let mailbox = browse::mailbox(&point, mailbox)?;
-    let text = format!(
-        "looked at the folders of {} in restore point {id}",
-        browse::mailbox_label(mailbox)
-    );
+    let text =
+        format!("viewed the folders of {} in restore point {id}", browse::mailbox_label(mailbox));
     context.directory.change(caller.actor, Change::Audit(text)).await?;
     Ok(Json(SavedFolders { items: browse::folders(&repository, mailbox).await? }))
 }
@@ -112,7 +110,7 @@ async fn saved_items(
     let point = repository.point(id).await?;
     let mailbox = browse::mailbox(&point, mailbox)?;
     let owner_name = browse::mailbox_label(mailbox);
-    let text = format!("looked at senders and subjects of {owner_name} in restore point {id}");
+    let text = format!("viewed senders and subjects of {owner_name} in restore point {id}");
     context.directory.change(caller.actor, Change::Audit(text)).await?;
     let (filter, range) =
         ((folder.as_deref(), page.search.as_str()), range(page.offset, page.limit));

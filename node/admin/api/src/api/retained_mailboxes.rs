@@ -62,7 +62,7 @@ fn find(context: &HttpContext, caller: &Caller, id: Uuid) -> Result<RetainedMail
         .directory
         .retained_mailbox(AccountId(id))?
         .filter(|retained| is_visible(caller, retained));
-    retained.ok_or_else(|| Problem::not_found("kept mailbox"))
+    retained.ok_or_else(|| Problem::not_found("retained mailbox"))
 }
 
 /// Checks that the caller may open and dispose of a retained mailbox, and returns its name. Fails
@@ -107,7 +107,7 @@ async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(
 }
 
 /// Lists the retained mailboxes of removed users, 200 per page.
-#[operation(GET "/kept-mailboxes", SeeAccounts, operation_id = "list_kept", tag = "keeping")]
+#[operation(GET "/kept-mailboxes", SeeAccounts, operation_id = "list_kept", tag = "retention")]
 async fn list_retained_mailboxes(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -136,7 +136,7 @@ async fn list_retained_mailboxes(
 }
 
 /// Returns a retained mailbox.
-#[operation(GET "/kept-mailboxes/{id}", SeeAccounts, operation_id = "get_kept", tag = "keeping")]
+#[operation(GET "/kept-mailboxes/{id}", SeeAccounts, operation_id = "get_kept", tag = "retention")]
 async fn get_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -149,7 +149,7 @@ async fn get_retained_mailbox(
 /// Permanently erases a retained mailbox, including its recoverable items. The request is rejected
 /// while a hold covers the mailbox.
 #[operation(DELETE "/kept-mailboxes/{id}", ChangeAccounts, operation_id = "erase_kept",
-    tag = "keeping", responses((status = 204, description = "Erased")))]
+    tag = "retention", responses((status = 204, description = "Deleted")))]
 async fn erase_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -165,7 +165,7 @@ async fn erase_retained_mailbox(
 /// repeated before then with a different user, that user receives the remainder. The request is
 /// rejected while a hold covers the mailbox.
 #[operation(POST "/kept-mailboxes/{id}/give", ChangeAccounts, operation_id = "give_kept",
-    tag = "keeping")]
+    tag = "retention")]
 async fn transfer_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -182,7 +182,10 @@ async fn transfer_retained_mailbox(
     let used = retained::usage(&context.stores, id).await?;
     let transfer = removal::plan_transfer(&context, (id, &name), &target, used).await?;
     let to = removal::address_or_name(&context, &target);
-    let text = format!("{to} gets the kept mailbox of {name} as \"{}\"", transfer.folder);
+    let text = format!(
+        "started transferring the retained mailbox of {name} to {to} as \"{}\"",
+        transfer.folder
+    );
     let changes = vec![transfer.set(id), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
     Ok(Json(removal::transfer_view(&context, transfer)))
@@ -191,7 +194,7 @@ async fn transfer_retained_mailbox(
 /// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
 /// contacts.
 #[operation(POST "/kept-mailboxes/{id}/user", ChangeAccounts, operation_id = "revive_kept",
-    tag = "keeping", responses((status = 201, body = UserView)))]
+    tag = "retention", responses((status = 201, body = UserView)))]
 async fn reconnect_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -210,7 +213,7 @@ async fn reconnect_retained_mailbox(
 
 /// Lists the mail folders of a retained mailbox. The access is recorded in the audit log.
 #[operation(GET "/kept-mailboxes/{id}/folders", ChangeAccounts, operation_id = "kept_folders",
-    tag = "keeping")]
+    tag = "retention")]
 async fn list_retained_folders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -218,7 +221,7 @@ async fn list_retained_folders(
 ) -> Result<Json<Vec<RetainedFolder>>, Problem> {
     let name = authorize_access(&context, &caller, id)?;
     let folders = RetainedMailboxReader::new(&context.stores, MailboxId(id)).folders().await?;
-    audit(&context, &caller, format!("opened the kept mailbox of {name}")).await?;
+    audit(&context, &caller, format!("opened the retained mailbox of {name}")).await?;
     Ok(Json(folders))
 }
 
@@ -233,13 +236,13 @@ async fn describe_folder(
     let folders = RetainedMailboxReader::new(&context.stores, MailboxId(id)).folders().await?;
     let folder = folders.into_iter().find(|one| one.id == folder);
     let folder = folder.ok_or_else(|| Problem::not_found("folder"))?;
-    Ok(format!("{:?} in the kept mailbox of {name}", folder.name))
+    Ok(format!("{:?} in the retained mailbox of {name}", folder.name))
 }
 
 /// Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
 /// sender and recipients. The access is recorded in the audit log.
 #[operation(GET "/kept-mailboxes/{id}/folders/{folder}", ChangeAccounts,
-    operation_id = "kept_messages", tag = "keeping")]
+    operation_id = "kept_messages", tag = "retention")]
 async fn list_retained_messages(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -270,7 +273,7 @@ async fn read(
 
 /// Returns a message of a retained mailbox as text. The access is recorded in the audit log.
 #[operation(GET "/kept-mailboxes/{id}/folders/{folder}/{uid}", ChangeAccounts,
-    operation_id = "kept_message", tag = "keeping")]
+    operation_id = "kept_message", tag = "retention")]
 async fn get_retained_message(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -284,7 +287,7 @@ async fn get_retained_message(
 /// Downloads a message of a retained mailbox as a file, with its attachments. The access is
 /// recorded in the audit log.
 #[operation(GET "/kept-mailboxes/{id}/folders/{folder}/{uid}/file", ChangeAccounts,
-    operation_id = "kept_file", tag = "keeping",
+    operation_id = "kept_file", tag = "retention",
     responses((status = 200, description = "The message", content_type = "application/octet-stream")))]
 async fn download_retained_message(
     State(context): State<Arc<HttpContext>>,

@@ -29,10 +29,10 @@ impl From<RetentionError> for Problem {
             RetentionError::Refused(refusal) => refusal.into(),
             RetentionError::Directory(error) => error.into(),
             RetentionError::OnHold(_) => Self::new(StatusCode::CONFLICT, "held", text)
-                .remedy("Keep the mailbox until the hold is lifted."),
+                .remedy("Keep the mailbox until the legal hold is released."),
             RetentionError::TransferInProgress(_) => {
                 Self::new(StatusCode::CONFLICT, "being_given", text)
-                    .remedy("Wait until all messages are there.")
+                    .remedy("Wait until the transfer is complete.")
             }
             RetentionError::Invalid(field, _) => Self::invalid(field, text),
         }
@@ -113,7 +113,8 @@ impl RetentionTarget {
             let preview = cleaner(context).preview(self.scope, &policy).await;
             return Ok(self.view(policy, Some(preview)));
         }
-        let text = format!("days that mail of {} stays: {}", self.name, describe(&policy));
+        let text =
+            format!("set the retention policy of {} (in days): {}", self.name, describe(&policy));
         let changes = vec![policy.set(self.scope), Change::Audit(text)];
         context.directory.change(caller.actor, Change::All(changes)).await?;
         Ok(self.view(policy, None))
@@ -145,11 +146,11 @@ fn describe(rules: &RetentionPolicy) -> String {
             |(name, days)| if days == 0 { format!("{name} off") } else { format!("{name} {days}") },
         )
         .collect();
-    if each.is_empty() { "nothing is set".into() } else { each.join(", ") }
+    if each.is_empty() { "no retention periods".into() } else { each.join(", ") }
 }
 
 /// Returns the default retention policy for all domains.
-#[operation(GET "/keeping", SeeAccounts, operation_id = "get_keeping", tag = "keeping")]
+#[operation(GET "/keeping", SeeAccounts, operation_id = "get_keeping", tag = "retention")]
 async fn get_retention(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<Json<RetentionView>, Problem> {
@@ -157,7 +158,7 @@ async fn get_retention(
 }
 
 /// Sets the default retention policy for all domains.
-#[operation(PUT "/keeping", Full, operation_id = "put_keeping", tag = "keeping")]
+#[operation(PUT "/keeping", Full, operation_id = "put_keeping", tag = "retention")]
 async fn put_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -169,7 +170,7 @@ async fn put_retention(
 
 /// Returns the retention policy of a domain.
 #[operation(GET "/domains/{id}/keeping", SeeAccounts, operation_id = "get_domain_keeping",
-    tag = "keeping")]
+    tag = "retention")]
 async fn get_domain_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -180,7 +181,7 @@ async fn get_domain_retention(
 
 /// Sets the retention policy of a domain.
 #[operation(PUT "/domains/{id}/keeping", Full, operation_id = "put_domain_keeping",
-    tag = "keeping")]
+    tag = "retention")]
 async fn put_domain_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -193,7 +194,7 @@ async fn put_domain_retention(
 
 /// Returns the retention policy of a user.
 #[operation(GET "/users/{id}/keeping", SeeAccounts, operation_id = "get_user_keeping",
-    tag = "keeping")]
+    tag = "retention")]
 async fn get_user_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -205,7 +206,7 @@ async fn get_user_retention(
 
 /// Sets the retention policy of a user. Each value overrides that of the domain.
 #[operation(PUT "/users/{id}/keeping", ChangeAccounts, operation_id = "put_user_keeping",
-    tag = "keeping")]
+    tag = "retention")]
 async fn put_user_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -218,7 +219,7 @@ async fn put_user_retention(
 }
 
 /// Returns the caller's effective retention policy.
-#[operation(GET "/session/keeping", Authenticated, operation_id = "own_keeping", tag = "keeping")]
+#[operation(GET "/session/keeping", Authenticated, operation_id = "own_keeping", tag = "retention")]
 async fn own_retention(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -232,13 +233,13 @@ async fn own_retention(
 }
 
 /// Returns the result of the last retention run.
-#[operation(GET "/clean-out", Read, operation_id = "last_clean_out", tag = "keeping")]
+#[operation(GET "/clean-out", Read, operation_id = "last_clean_out", tag = "retention")]
 async fn last_retention_run(State(context): State<Arc<HttpContext>>) -> Json<ExpiryRun> {
     Json(cleaner(&context).last_run())
 }
 
 /// Starts a retention run within seconds, regardless of when the last one ran.
-#[operation(POST "/clean-out", Full, operation_id = "begin_clean_out", tag = "keeping")]
+#[operation(POST "/clean-out", Full, operation_id = "begin_clean_out", tag = "retention")]
 async fn start_retention_run(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

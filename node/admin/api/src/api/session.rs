@@ -154,13 +154,14 @@ fn password_expired_error(
     };
     let account = context.directory.user_by_login(name)?;
     Some(if !context.auth.can_change_password(&account) {
-        problem("password_expired_elsewhere")
-            .remedy("Change it at a computer of the domain, or ask your administrator.")
+        problem("password_expired_elsewhere").remedy(
+            "Change it on a computer that is joined to the domain, or contact your administrator.",
+        )
     } else if account.origin == AccountOrigin::Local {
         let rules = context.auth.password_rules().requirements().join(", ");
-        problem("password_expired").remedy(format!("Choose a new one: {rules}."))
+        problem("password_expired").remedy(format!("Choose a new password: {rules}."))
     } else {
-        problem("password_expired").remedy("Choose a new one.")
+        problem("password_expired").remedy("Choose a new password.")
     })
 }
 
@@ -185,16 +186,17 @@ pub(crate) fn login_error(reason: &AuthError) -> Problem {
         .remedy("Try again in a moment, or ask your administrator.");
     }
     if *reason == AuthError::SecondFactorWanted {
-        let text = "the code of the second factor is wanted";
+        let text = "a two-factor authentication code is required";
         return Problem::new(StatusCode::UNAUTHORIZED, "second_factor", text)
-            .remedy("Type the code that your telephone shows, or a recovery code.");
+            .remedy("Enter the code from your authenticator app, or a recovery code.");
     }
     let code = match reason {
         AuthError::NotAvailable(_) => "not_available",
         _ => "sign_on_failed",
     };
     Problem::new(StatusCode::UNAUTHORIZED, code, reason.client_message()).remedy(
-        "Check name and password. After several failures the account is locked for some minutes.",
+        "Check your user name and password. After several failed attempts, the account is locked \
+         for a few minutes.",
     )
 }
 
@@ -213,7 +215,7 @@ pub(crate) async fn start_session(
         new_cookie(context, &identity, seat).await.map_err(|reason| login_error(&reason))?;
     let caller = Caller { computer: seat.computer, ..Caller::from_identity(identity) };
     if caller.rights > Rights::None {
-        let text = format!("signed on as administrator from {}", seat.address);
+        let text = format!("signed in as an administrator from {}", seat.address);
         audit(context, &caller, text).await?;
     }
     Ok(([(header::SET_COOKIE, cookie)], Json(view(context, &caller))).into_response())
@@ -222,7 +224,8 @@ pub(crate) async fn start_session(
 /// Writes a login to the audit log. Without a quorum, or on a full disk, the login succeeds and
 /// only the node's log records it.
 async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(), Problem> {
-    tracing::info!(target: "security", who = ?caller.actor, what = ?text, "administration");
+    let who = crate::api::audit::actor_name(context, &caller.actor);
+    tracing::info!(target: "security", %who, what = ?text, "administrative action");
     if !context.directory.has_quorum() {
         return Ok(());
     }
@@ -230,7 +233,7 @@ async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(
         Ok(()) => Ok(()),
         Err(ChangeError::Refused(refusal)) => Err(refusal.into()),
         Err(error) => {
-            tracing::warn!(target: "security", who = ?caller.actor, %error, "not in the audit log");
+            tracing::warn!(target: "security", %who, %error, "cannot write to the audit log");
             Ok(())
         }
     }
@@ -268,7 +271,7 @@ async fn who_am_i(State(context): State<Arc<HttpContext>>, caller: Caller) -> Js
 /// Reports user activity, which resets the session's idle timer. Every operation that changes
 /// something also resets it, while read-only operations do not.
 #[operation(POST "/session/activity", Authenticated, without_quorum, tag = "session",
-    responses((status = 204, description = "Noted")))]
+    responses((status = 204, description = "Activity recorded")))]
 async fn activity() -> StatusCode {
     // Nothing is left to do, because the access middleware has already reset the idle timer.
     StatusCode::NO_CONTENT
@@ -276,7 +279,7 @@ async fn activity() -> StatusCode {
 
 /// Signs out.
 #[operation(DELETE "/session", Authenticated, without_quorum, operation_id = "sign_off",
-    tag = "session", responses((status = 204, description = "Signed off")))]
+    tag = "session", responses((status = 204, description = "Signed out")))]
 async fn logout(State(context): State<Arc<HttpContext>>, headers: HeaderMap) -> Response {
     if let Some(token) = session_token(&headers) {
         context.auth.end_session(token).await;
@@ -405,9 +408,9 @@ pub(super) async fn replace_session(
     match new_cookie(context, identity, seat).await {
         Ok(cookie) => Ok(cookie),
         Err(_) => {
-            let text = format!("{done}, but this browser could not be signed on again");
+            let text = format!("{done}, but the session in this browser could not be renewed");
             let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text);
-            Err(problem.remedy("Sign on anew."))
+            Err(problem.remedy("Sign in again."))
         }
     }
 }

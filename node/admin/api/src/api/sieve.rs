@@ -33,12 +33,12 @@ async fn write(
         changes
             .push(StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active: true }.put(owner));
     }
-    let what = if is_empty { "is gone" } else { "was changed" };
+    let what = if is_empty { "was deleted" } else { "was changed" };
     apply_audited(
         context,
         caller,
         Change::All(changes),
-        format!("the mail script of {owner_name} {what}"),
+        format!("the Sieve script of {owner_name} {what}"),
     )
     .await?;
     Ok(read(context, owner))

@@ -154,15 +154,22 @@ impl SourceInput {
     ) -> Result<SourceSpec, Problem> {
         let directory_domain = validate::line("directory_domain", &self.directory_domain)?;
         if directory_domain.is_empty() {
-            return Err(Problem::invalid("directory_domain", "the directory's domain is missing"));
+            return Err(Problem::invalid(
+                "directory_domain",
+                "the domain of the directory is required",
+            ));
         }
         if self.removal_threshold_percent > 100 {
-            return Err(Problem::invalid("removal_threshold_percent", "at most 100 percent"));
+            return Err(Problem::invalid(
+                "removal_threshold_percent",
+                "the threshold must not exceed 100 percent",
+            ));
         }
         let name = validate::line("name", &self.name)?;
         let kind = SourceKind::from(self.kind);
         if before.is_some_and(|before| before.kind != kind) {
-            let text = "the kind of a source cannot be changed: remove it and make another";
+            let text = "the type of a directory connection cannot be changed: delete it and \
+                create a new one";
             return Err(Problem::invalid("kind", text));
         }
         Ok(SourceSpec {
@@ -211,25 +218,30 @@ impl SourceInput {
             return Ok(password.clone());
         }
         let missing = |text: &str| Problem::invalid("bind_password", text.to_owned());
-        let before = before.ok_or_else(|| missing("the password of the account is missing"))?;
+        let before =
+            before.ok_or_else(|| missing("the password of the bind account is required"))?;
         let same_server = before.directory_domain == spec.directory_domain
             && before.controllers == spec.controllers
             && before.ca == spec.ca
             && before.bind_name == spec.bind_name;
         if !same_server {
-            return Err(missing("type the password again, because it would go to another place"));
+            return Err(missing(
+                "enter the password again, because the server or the bind account has changed",
+            ));
         }
         context
             .auth
             .unseal(SourceSpec::SECRET_CONTEXT, &before.bind_secret)
             .and_then(|secret| String::from_utf8(secret).ok())
-            .ok_or_else(|| missing("the stored password cannot be read; type it again"))
+            .ok_or_else(|| missing("the stored password cannot be decrypted; enter it again"))
     }
 }
 
 pub(super) fn find(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
     let mut sources = context.directory.sources().into_iter();
-    sources.find(|source| source.id.0 == id).ok_or_else(|| Problem::not_found("source"))
+    sources
+        .find(|source| source.id.0 == id)
+        .ok_or_else(|| Problem::not_found("directory connection"))
 }
 
 async fn put(
@@ -294,9 +306,9 @@ async fn remove_source(
 ) -> Result<StatusCode, Problem> {
     let source = find(&context, id)?;
     if context.directory.document(DocumentSpace::MachineAccount, source.id.0.as_bytes()).is_some() {
-        let text = "this cluster reads the source with its own account in the directory";
+        let text = "this directory connection uses the cluster's Active Directory computer account";
         return Err(Problem::new(StatusCode::CONFLICT, "joined", text.to_owned())
-            .remedy("Leave the directory first: posthouse directory leave."));
+            .remedy("Leave the Active Directory domain first: posthouse directory leave."));
     }
     context.directory.change(caller.actor.clone(), Change::RemoveSource(source.id)).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -331,12 +343,15 @@ async fn confirm_source(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceReport>, Problem> {
     let source = find(&context, id)?;
-    let text = format!("confirmed that accounts have left the source {}", source.name);
+    let text =
+        format!("confirmed the removal of accounts from the directory connection {}", source.name);
     context.directory.change(caller.actor, Change::Audit(text)).await?;
     context.sources.confirm_removals(source.id).await.map(Json).map_err(sync_error)
 }
 
 pub(super) fn sync_error(reason: String) -> Problem {
-    Problem::new(StatusCode::BAD_GATEWAY, "source_failed", reason)
-        .remedy("Check name, controllers, certificate, account and password of the source.")
+    Problem::new(StatusCode::BAD_GATEWAY, "source_failed", reason).remedy(
+        "Check the domain, domain controllers, certificate, bind account and password of \
+            the directory connection.",
+    )
 }

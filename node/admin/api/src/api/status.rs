@@ -15,8 +15,8 @@ use crate::{HttpContext, PeerHealth, health};
 /// Free space below which the administrator is warned, in bytes.
 const LOW_DISK_BYTES: u64 = 2 << 30;
 /// The remedy for a full disk.
-const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. \
-    The node then accepts mail again by itself, and sending servers retry.";
+const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. The \
+    node then accepts mail again automatically, and sending servers retry.";
 
 /// Returns the status of the node.
 #[operation(GET "/status", Read, tag = "status")]
@@ -28,7 +28,7 @@ async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     // Omit the free space if the disk is full, so that it is not also reported as nearly full.
     let mut problems = problems(&context, &groups, disk_free.filter(|_| disk_full.is_none()));
     if let Err(reason) = &ready {
-        let remedy = "The error log of the node says more.".to_owned();
+        let remedy = "See the node's error log for details.".to_owned();
         problems.insert(0, StatusProblem { grave: true, message: reason.clone(), remedy });
     }
     if let Some(message) = disk_full {
@@ -104,18 +104,23 @@ fn problems(
         add(
             true,
             "the disk is nearly full".to_owned(),
-            "Free some space: when it is full no mail is taken any more.",
+            "Free up disk space. When the disk is full, the node stops accepting mail.",
         );
     }
     directory_problems(context, &mut add);
     for message in context.mail.problems() {
-        add(true, message, "Look at the settings of the filter, and at the server that it names.");
+        add(
+            true,
+            message,
+            "Check the settings under Mail flow › Spam and antivirus, and the server that the \
+             message names.",
+        );
     }
     for message in context.mail.missing_records() {
         add(
             false,
             message,
-            "Open \"DNS records\" and enter them where your domain is administered.",
+            "Open Mail flow › DNS records, and add the records at your DNS provider.",
         );
     }
     for problem in context.plans().alerts() {
@@ -139,14 +144,14 @@ fn cluster_problems(
         if let Some(reason) = &group.failed {
             add(
                 true,
-                format!("the group {} takes no changes: {reason}", group.name),
-                "Free space or replace the disk, then start the node again.",
+                format!("the replication group {} cannot accept writes: {reason}", group.name),
+                "Free up space or replace the disk, then restart the node.",
             );
         } else if group.leader.is_none() {
             add(
                 true,
-                format!("the group {} has no leader", group.name),
-                "Wait a moment; if it stays so, look at the other nodes.",
+                format!("the replication group {} has no leader", group.name),
+                "Wait a moment. If the problem persists, check the other nodes.",
             );
         }
     }
@@ -155,8 +160,9 @@ fn cluster_problems(
             add(
                 true,
                 format!("node {id} ({host}) is unreachable"),
-                "Start that node, or repair the network connection to it. If it is lost permanently, remove it on the \
-                 Cluster page. Until then, the failure of another node can interrupt service.",
+                "Start that node, or repair the network connection to it. If it is lost \
+                 permanently, remove it under System › Cluster. Until then, the failure of \
+                 another node can interrupt service.",
             );
         } else if disk_full == Some(true) {
             add(true, format!("the disk of node {id} ({host}) is full"), DISK_FULL_REMEDY);
@@ -167,8 +173,9 @@ fn cluster_problems(
     {
         add(
             true,
-            format!("store {} is out of reach of this node", store.0),
-            "Look at the line to its nodes, and whether a majority of them runs. Mail for it waits in the queue.",
+            format!("store {} is unreachable from this node", store.0),
+            "Check the network connection to the store's nodes, and that a quorum of them is \
+             running. Mail for the store waits in the queue.",
         );
     }
 }
@@ -181,8 +188,8 @@ fn directory_problems(context: &HttpContext, add: &mut impl FnMut(bool, String, 
         // here.
         add(
             true,
-            format!("the source {}: {}", source.name, source.problem),
-            "Look at the source and try its test.",
+            format!("directory connection {}: {}", source.name, source.problem),
+            "Open the connection under Authentication › Directories and test it.",
         );
     }
     for HealthProblem { critical, message, remedy } in
@@ -195,18 +202,18 @@ fn directory_problems(context: &HttpContext, add: &mut impl FnMut(bool, String, 
             add(
                 false,
                 format!(
-                    "the access rule {:?} is for a group that is gone: it forbids nothing",
+                    "the access rule {:?} refers to a deleted group and has no effect",
                     rule.name
                 ),
-                "Give it another group, or remove it.",
+                "Assign another group to the rule, or delete the rule.",
             );
         }
     }
     if !sources.is_empty() && context.auth.keytab().is_empty() {
         add(
             false,
-            "there is no keytab, so nobody can sign on with a Kerberos ticket".to_owned(),
-            "Make a keytab in the directory and upload it under Kerberos.",
+            "no keytab is installed, so users cannot sign in with Kerberos".to_owned(),
+            "Create a keytab in the directory, and upload it under Authentication › Kerberos.",
         );
     }
 }

@@ -29,11 +29,16 @@ fn validate_template(mut template: Template) -> Result<Template, Problem> {
         return Err(Problem::invalid("name", "a template needs a name"));
     }
     if template.groups.len() > MAX_LIST_LEN || template.addresses.len() > MAX_LIST_LEN {
-        return Err(Problem::invalid("groups", format!("at most {MAX_LIST_LEN} of each")));
+        return Err(Problem::invalid(
+            "groups",
+            format!("at most {MAX_LIST_LEN} groups and {MAX_LIST_LEN} addresses are allowed"),
+        ));
     }
     for pattern in &template.addresses {
         if expand_pattern(pattern, "a", "b", "c").is_none() {
-            let text = format!("{pattern:?} is no pattern such as {{given}}.{{surname}}");
+            let text = format!(
+                "{pattern:?} is not a valid address pattern, such as {{given}}.{{surname}}"
+            );
             return Err(Problem::invalid("addresses", text));
         }
     }

@@ -13,7 +13,7 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
     let uses = context.directory.get_all::<EtrnServer>().into_iter();
     let uses = uses.filter(|(_, etrn)| etrn.during.to_lowercase() == name.to_lowercase());
-    let used_by = uses.map(|(_, etrn)| format!("mail waits at {}", etrn.server.host)).collect();
+    let used_by = uses.map(|(_, etrn)| format!("ETRN server {}", etrn.server.host)).collect();
     TimesView { name, times: range.times, description: range.description, used_by }
 }
 
@@ -34,16 +34,22 @@ async fn put_times(
 ) -> Result<Json<TimesView>, Problem> {
     let name = name.to_lowercase();
     if !TimeRange::is_valid_name(&name) {
-        return Err(Problem::invalid("name", "a name has letters, digits, -, _ and . only"));
+        return Err(Problem::invalid(
+            "name",
+            "the name may contain only letters, digits, hyphens, underscores and dots",
+        ));
     }
     let times = validate::line("times", &input.times)?;
     let parsed = TimeSchedule::parse(&times).map_err(|error| Problem::invalid("times", &error))?;
     if parsed == TimeSchedule::default() {
-        return Err(Problem::invalid("times", "write at least one, such as Mon-Fri 08:00-18:00"));
+        return Err(Problem::invalid(
+            "times",
+            "enter at least one time range, such as Mon-Fri 08:00-18:00",
+        ));
     }
     let description = validate::line("description", &input.description)?;
     let range = TimeRange { times, description };
-    let text = format!("the times {name} are {}", range.times);
+    let text = format!("set the schedule {name} to {}", range.times);
     apply_audited(&context, caller, TimeRange::set(&name, Some(&range)), text).await?;
     Ok(Json(view(&context, name, range)))
 }
@@ -58,18 +64,18 @@ async fn remove_times(
     // Only a missing time range is an error, so that one that cannot be decoded can still be
     // removed.
     let Some(range) = context.directory.time_range(&name).transpose() else {
-        return Err(Problem::not_found("group of times"));
+        return Err(Problem::not_found("schedule"));
     };
     let uses = view(&context, name.clone(), range.unwrap_or_default()).used_by;
     if !uses.is_empty() {
-        let text = format!("they are named there: {}", uses.join(", "));
+        let text = format!("the schedule is used by: {}", uses.join(", "));
         return Err(Problem::invalid("name", &text));
     }
     apply_audited(
         &context,
         caller,
         TimeRange::set(&name, None),
-        format!("the times {name} are gone"),
+        format!("deleted the schedule {name}"),
     )
     .await?;
     Ok(StatusCode::NO_CONTENT)

@@ -66,7 +66,7 @@ async fn put_tls(
             if kinds[0] == kinds[1] {
                 return Err(Problem::invalid(
                     "second_key",
-                    "both keys are of the same kind: one has to be RSA, the other one ECDSA",
+                    "both keys have the same type: one must be RSA and the other ECDSA",
                 ));
             }
             Some(Box::new(second))
@@ -99,7 +99,7 @@ fn validate_key_pair(
     let found = CertificateInfo::from_pem(certificate.as_bytes())
         .map_err(|error| Problem::invalid(certificate_field, error.to_string()))?;
     if found.validity.1 < now {
-        return Err(Problem::invalid(certificate_field, "this certificate has ended"));
+        return Err(Problem::invalid(certificate_field, "the certificate has expired"));
     }
     ServerTls::new(certificate.as_bytes(), key.as_bytes())
         .map_err(|error| Problem::invalid(key_field, error.to_string()))?;
@@ -111,7 +111,7 @@ fn check_acme_disabled(context: &HttpContext) -> Result<(), Problem> {
     if !context.directory.flag(key::ACME) {
         return Ok(());
     }
-    let message = "certificates are ordered from an authority at present";
+    let message = "certificates are currently obtained automatically with ACME";
     let remedy = format!("Set {} to false first.", key::ACME);
     Err(Problem::new(StatusCode::CONFLICT, "ordered", message).remedy(remedy))
 }
@@ -123,7 +123,7 @@ async fn get_tls_authority(
     State(context): State<Arc<HttpContext>>,
 ) -> Result<impl IntoResponse, Problem> {
     let ca = secret(&context, INTERNAL_CA_SECRET);
-    let ca = ca.ok_or_else(|| Problem::not_found("authority"))?;
+    let ca = ca.ok_or_else(|| Problem::not_found("certificate authority"))?;
     let disposition = "attachment; filename=\"posthouse-ca.pem\"";
     let headers = [
         (header::CONTENT_TYPE, "application/x-pem-file"),
@@ -217,7 +217,8 @@ fn orders(context: &HttpContext) -> Option<AcmeState> {
     let stored = stored.map(|bytes| AcmeState::from_bytes(&bytes)).unwrap_or_default();
     if AcmeNames::from_settings(&context.directory).names.is_empty() {
         let problem = format!(
-            "no node has a name that a public authority certifies: put one that is in the public DNS into {} or {}",
+            "no node has a host name that a public CA can certify: add a name from the public \
+             DNS to {} or {}",
             key::TLS_NAMES,
             key::ACME_NAMES
         );
@@ -262,10 +263,13 @@ pub(super) fn problems(context: &HttpContext) -> Vec<StatusProblem> {
     if let Some(orders) = orders(context).filter(|orders| !orders.problem.is_empty()) {
         problems.push(StatusProblem {
             grave: false,
-            message: format!("no certificate could be ordered: {}", orders.problem),
+            message: format!("the ACME certificate order failed: {}", orders.problem),
             remedy: match orders.failures > 0 && !orders.asks_consent {
-                true => "It is tried again by itself. The page Certificate says when.",
-                false => "It is tried again when that is done.",
+                true => {
+                    "The order is retried automatically. System › TLS certificate shows the \
+                    time of the next attempt."
+                }
+                false => "The order is retried when this is resolved.",
             }
             .to_owned(),
         });

@@ -32,9 +32,10 @@ pub(crate) struct Reverted {
 
 /// Records a request in the audit log.
 async fn audit(context: &HttpContext, caller: &Caller, text: String) {
-    tracing::info!(target: "operation", who = ?caller.actor, what = ?text, "update");
+    let who = crate::api::audit::actor_name(context, &caller.actor);
+    tracing::info!(target: "operation", %who, what = ?text, "update operation");
     if let Err(error) = context.directory.change(caller.actor.clone(), Change::Audit(text)).await {
-        tracing::warn!(target: "warning", %error, "not in the audit log");
+        tracing::warn!(target: "warning", %error, "cannot write to the audit log");
     }
 }
 
@@ -59,7 +60,7 @@ async fn put_update_part(
 
 /// Starts downloading an update from a web server. The update status shows the progress.
 #[operation(POST "/updates/fetch", Full, without_quorum, tag = "updates",
-    responses((status = 202, description = "Begun")))]
+    responses((status = 202, description = "Started")))]
 async fn fetch_update(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -67,10 +68,10 @@ async fn fetch_update(
 ) -> Result<StatusCode, Problem> {
     let url = validate::bounded("url", &input.url, validate::MAX_TEXT_BYTES, false)?;
     if !(url.starts_with("http://") || url.starts_with("https://")) {
-        return Err(Problem::invalid("url", "a URL begins with https:// or http://"));
+        return Err(Problem::invalid("url", "the URL must begin with https:// or http://"));
     }
     context.updates.fetch(url).await?;
-    audit(&context, &caller, "fetches an update".to_owned()).await;
+    audit(&context, &caller, "started downloading an update".to_owned()).await;
     Ok(StatusCode::ACCEPTED)
 }
 
@@ -84,7 +85,7 @@ async fn begin_round(
     Input(input): Input<RoundInput>,
 ) -> Result<(StatusCode, Json<UpdateRound>), Problem> {
     let round = context.updates.begin(caller.actor.clone(), input.nodes).await?;
-    let text = format!("updates the nodes {:?} to {}", round.waiting, round.version);
+    let text = format!("started updating the nodes {:?} to {}", round.waiting, round.version);
     audit(&context, &caller, text).await;
     Ok((StatusCode::ACCEPTED, Json(round)))
 }
@@ -98,7 +99,7 @@ async fn stop_round(
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
     context.updates.stop().await?;
-    audit(&context, &caller, "stops the update of the nodes".to_owned()).await;
+    audit(&context, &caller, "stopped the update of the nodes".to_owned()).await;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -109,7 +110,8 @@ async fn revert_update(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<(StatusCode, Json<Reverted>), Problem> {
-    audit(&context, &caller, "lets this node go back to its other release".to_owned()).await;
+    audit(&context, &caller, "requested a rollback of this node to its other release".to_owned())
+        .await;
     let version = context.updates.revert().await?;
     Ok((StatusCode::ACCEPTED, Json(Reverted { version })))
 }

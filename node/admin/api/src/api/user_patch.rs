@@ -119,7 +119,7 @@ fn with_fields(
     for (name, text) in fields {
         match person.get_mut(name) {
             Some(field) => *field = Value::String(text.clone()),
-            None => return Err(bad(format!("a person has no field {name}"))),
+            None => return Err(bad(format!("the personal data has no field {name}"))),
         }
     }
     serde_json::from_value(person).map_err(|error| bad(error.to_string()))

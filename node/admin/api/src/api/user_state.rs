@@ -16,9 +16,9 @@ pub(crate) fn external_password_error() -> Problem {
     Problem::new(
         StatusCode::CONFLICT,
         "mapped",
-        "the password of this account lives in the external directory",
+        "the password of this account is managed in the external directory",
     )
-    .remedy("Change it there.")
+    .remedy("Change it in the directory.")
 }
 
 /// Sets the password of a local user.
@@ -70,12 +70,15 @@ pub(super) fn state(
     if account.is_public() {
         return Err(Problem::invalid(
             "enabled",
-            "this account has the public folders of its domain: nobody signs on as it",
+            "this account holds the public folders of its domain and cannot be used to sign in",
         ));
     }
     if account.is_shared_mailbox() && account.origin == AccountOrigin::Local {
-        return Err(Problem::invalid("enabled", "this is a shared mailbox: nobody signs on as it")
-            .remedy("To close it, take its members out, or remove it."));
+        return Err(Problem::invalid(
+            "enabled",
+            "this account is a shared mailbox and cannot be used to sign in",
+        )
+        .remedy("To block access, remove its members or delete the shared mailbox."));
     }
     let because = validate::line("because", because)?;
     Ok(match (enabled, because.is_empty()) {

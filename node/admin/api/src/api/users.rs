@@ -187,7 +187,7 @@ fn apply_template(
     let Some(id) = input.template else { return Ok(Vec::new()) };
     let template = templates::find(context, id)?;
     if template.domain.is_some_and(|only| only != domain.0) {
-        return Err(Problem::invalid("template", "this template is for another domain"));
+        return Err(Problem::invalid("template", "this template belongs to another domain"));
     }
     input.quota_bytes = input.quota_bytes.or(template.quota_bytes);
     input.quota_items = input.quota_items.or(template.quota_items);
@@ -386,7 +386,10 @@ async fn update_user(
 ) -> Result<Json<UserView>, Problem> {
     caller.check_can_grant(input.rights.into())?;
     if input.password.is_some() {
-        return Err(Problem::invalid("password", "the password is set by an operation of its own"));
+        return Err(Problem::invalid(
+            "password",
+            "the password must be set with a separate request",
+        ));
     }
     let before = accounts::find_modifiable(&context, &caller, "user", id)?;
     let known = before.user().cloned().unwrap_or_default();

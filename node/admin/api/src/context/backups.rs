@@ -91,7 +91,7 @@ pub struct NoBackups;
 
 impl BackupControl for NoBackups {
     fn start(&self, _: Actor, _: BackupRequest) -> Result<BackupBytes, String> {
-        Err("there are no backups here".to_owned())
+        Err("backups are not available on this node".to_owned())
     }
 
     fn passphrase_problem(&self, _: &str) -> Option<String> {

@@ -48,7 +48,7 @@ fn checked_in_openapi_document_is_current() {
     let stored = std::fs::read_to_string(path).unwrap();
     assert!(
         stored == posthouse_api::openapi(),
-        "write it anew: cargo run -p posthouse-api --example openapi > node/web/openapi.json"
+        "regenerate it: cargo run -p posthouse-api --example openapi > node/web/openapi.json"
     );
 }
 

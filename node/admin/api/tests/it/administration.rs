@@ -449,7 +449,7 @@ async fn group_used_by_an_access_rule_cannot_be_removed() {
     let path = format!("/api/v1/groups/{}", group["id"].as_str().unwrap());
     let refused = expect(client.send("DELETE", &path, None).await, 409);
     assert!(refused.to_string().contains("at work"), "{refused}");
-    let gone = "for a group that is gone";
+    let gone = "refers to a deleted group";
     assert!(!client.get("/api/v1/status").await.text().contains(gone));
     // An older version could remove the group despite the rule.
     let id = group["id"].as_str().unwrap().parse().unwrap();
@@ -539,7 +539,7 @@ async fn mail_limits_come_from_user_template_and_groups() {
     let id = AccountId(anna["id"].as_str().unwrap().parse().unwrap());
     assert!(node.context.directory.mail_limits(id).unwrap().own_domain_only);
     let audit = admin.get("/api/v1/audit").await.text();
-    assert!(audit.contains("mail of shift@example.test: inside the own domain only"), "{audit}");
+    assert!(audit.contains("mail restrictions of shift@example.test: own domain only"), "{audit}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -711,7 +711,10 @@ async fn group_send_as_is_kept_when_the_field_is_omitted() {
             .members
     );
     let audit = admin.get("/api/v1/audit").await.text();
-    assert!(audit.contains("members of group team@example.test may send as it"), "{audit}");
+    assert!(
+        audit.contains("members of the group team@example.test may send as the group"),
+        "{audit}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -746,9 +749,12 @@ async fn group_sender_restrictions_can_be_set_and_reset() {
     }
     team["senders"] = json!("some");
     let refused = admin.send("PUT", &path, Some(team)).await;
-    assert!(refused.text().contains("only a directory names single senders"));
+    assert!(refused.text().contains("only a directory can define individual senders"));
     let audit = admin.get("/api/v1/audit").await.text();
-    assert!(audit.contains("to group team@example.test may write: its members"), "{audit}");
+    assert!(
+        audit.contains("allowed senders of the group team@example.test: group members"),
+        "{audit}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -793,7 +799,7 @@ async fn saving_rules_preserves_hand_written_scripts() {
     for number in 3..MAX_SCRIPTS {
         write(&number.to_string(), "stop;").await;
     }
-    assert_eq!(save().await, StatusCode::OK, "what the pages wrote needs no copy");
+    assert_eq!(save().await, StatusCode::OK, "a script from the web UI needs no copy");
     write(WEB_UI_SCRIPT, "keep; # 3").await;
     assert!(save().await.is_client_error());
     let all = scripts(&node.context.directory, anna);

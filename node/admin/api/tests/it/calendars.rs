@@ -136,7 +136,7 @@ async fn calendar_import_is_idempotent_and_sends_no_invitations() {
     let found = import(&mut anna, &path, &file).await;
     assert_eq!(counts(&found), [2, 0, 0, 1, 0], "{found}");
     assert_eq!(found["reasons"][0]["what"], "Buy milk");
-    assert!(found["reasons"][0]["why"].as_str().unwrap().contains("list of tasks"), "{found}");
+    assert!(found["reasons"][0]["why"].as_str().unwrap().contains("task list"), "{found}");
     assert_eq!(counts(&import(&mut anna, &path, &file).await), [0, 0, 2, 1, 0]);
     let file = calendar(&[event("1", 1, "Older"), event("2", 3, "Newer"), event("3", 1, "Three")]);
     assert_eq!(counts(&import(&mut anna, &path, &file).await), [1, 1, 1, 0, 0]);
@@ -217,7 +217,7 @@ async fn administrator_access_to_calendars_is_audited() {
     let file = get(&mut admin, &format!("{path}/export")).await;
     assert_eq!(file.status.as_u16(), 200, "{}", file.text());
     let log = get(&mut admin, "audit").await.text();
-    for line in ["made the notebook Plans", "exported Plans"] {
+    for line in ["created the notebook Plans", "exported Plans"] {
         assert!(log.contains(&format!("folders of anna@example.test: {line}")), "{line}: {log}");
     }
     for path in [home.clone(), format!("{path}/export")] {

@@ -44,7 +44,7 @@ async fn a_dry_run_shows_the_plan_and_changes_nothing() {
     assert_eq!(done["done"], true);
     let received = node.cluster.orders.lock().unwrap().clone();
     assert_eq!(received, [ClusterOrder::Remove { node: 3, force: false }]);
-    assert!(audit(&mut admin).await.contains("asks to remove node 3"));
+    assert!(audit(&mut admin).await.contains("requested to remove node 3"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -85,7 +85,7 @@ async fn the_audit_log_names_whose_mailbox_is_moved() {
     let anna = node.user("anna", Rights::None, node.domain).await;
     let body = json!({"kind": "move_mailbox", "account": anna.0, "store": 2});
     expect(order(&mut admin, body, false).await, 200);
-    assert!(audit(&mut admin).await.contains("asks to move the mailbox of anna to store 2"));
+    assert!(audit(&mut admin).await.contains("requested to move the mailbox of anna to store 2"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

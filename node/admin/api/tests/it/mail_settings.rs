@@ -24,7 +24,7 @@ async fn network_groups_can_be_used_in_access_rules() {
     let (_node, mut admin) = started().await;
     let rule = |networks: &[&str]| json!({"name": "r", "services": ["imap"], "networks": networks});
     let unknown = send(&mut admin, "POST", "access-rules", rule(&["@office"]), 422).await;
-    assert!(unknown.to_string().contains("there is no group @office"), "{unknown}");
+    assert!(unknown.to_string().contains("there is no network group @office"), "{unknown}");
     let office = json!({"networks": "192.0.2.0/24, 10.0.0.7"});
     send(&mut admin, "PUT", "networks/Office", office, 200).await;
     send(&mut admin, "POST", "access-rules", rule(&["@office", "198.51.100.1"]), 201).await;

@@ -164,13 +164,21 @@ async fn valid_rows_are_imported_and_errors_name_their_column() {
         ("anna@example.test;Anna;Berg;;staff;\"Street 1\r\nBerlin\"", "new", ""),
         ("ben@second.test;Ben;Clark;ben.c;;", "new", ""),
         ("sean;Sean;O'Brien;;;", "new", ""),
-        ("anne;Anna;Berg;;;", "bad", "template: anna.berg@example.test is in line 2 already"),
-        ("carl;;;anna;;", "bad", "E-Mail: anna@example.test is in line 2 already"),
+        (
+            "anne;Anna;Berg;;;",
+            "bad",
+            "from the template: anna.berg@example.test is already used in line 2",
+        ),
+        ("carl;;;anna;;", "bad", "E-Mail: anna@example.test is already used in line 2"),
         ("dora;;;info;;", "bad", "E-Mail: info@example.test belongs to desk@example.test already"),
-        ("emil;;;e@other.test;;", "bad", "E-Mail: e@other.test is in no domain of ours"),
-        ("fritz@other.test;;;;;", "bad", "Login: other.test is no domain here"),
-        ("o'brien;;;;;", "bad", "Login: o'brien has other characters"),
-        ("gina;;;g(x;;", "bad", "E-Mail: g(x has other characters"),
+        ("emil;;;e@other.test;;", "bad", "E-Mail: e@other.test is not in a local domain"),
+        (
+            "fritz@other.test;;;;;",
+            "bad",
+            "Login: the domain other.test does not exist on this server",
+        ),
+        ("o'brien;;;;;", "bad", "Login: o'brien is invalid: use only"),
+        ("gina;;;g(x;;", "bad", "E-Mail: g(x is invalid: use only"),
         ("gerd;;;g+x,g.o'neil@example.test;;", "new", ""),
         ("hans;;;;nowhere;", "bad", "Groups: there is no local group nowhere"),
         (";;;;;", "", ""),
@@ -289,9 +297,9 @@ async fn only_administrator_logins_are_audited() {
     // before or after.
     let entries = audit.as_array().unwrap().iter();
     let logins: Vec<_> =
-        entries.filter(|entry| entry["text"].as_str().unwrap().contains("signed on")).collect();
+        entries.filter(|entry| entry["text"].as_str().unwrap().contains("signed in")).collect();
     assert_eq!(logins.len(), 1, "{audit}");
-    assert_eq!(logins[0]["text"], "signed on as administrator from 192.0.2.7");
+    assert_eq!(logins[0]["text"], "signed in as an administrator from 192.0.2.7");
     assert_eq!(logins[0]["who"], "admin@example.test");
 }
 

@@ -139,12 +139,12 @@ async fn appearance_is_validated_and_logos_are_sandboxed() {
     let link = |url: &str| json!({"links": [{"label": "Help", "url": url}]});
     for (body, expected) in [
         (json!({"colour": "#777777"}), "4.4:1"),
-        (json!({"colour": "#+12345"}), "written as"),
+        (json!({"colour": "#+12345"}), "must have the form"),
         (link("javascript:alert(1)"), "must begin with"),
         (link("//elsewhere.test"), "must begin with"),
-        (json!({"idle_seconds": 5}), "from 60"),
-        (json!({"language": "../x"}), "written as"),
-        (json!({"hosts": ["mail.example.test"]}), "for one domain"),
+        (json!({"idle_seconds": 5}), "between 60"),
+        (json!({"language": "../x"}), "must be a code"),
+        (json!({"hosts": ["mail.example.test"]}), "for a single domain"),
     ] {
         let response = put(&mut admin, "appearance", body).await;
         assert!(

@@ -92,11 +92,11 @@ mod tests {
     #[test]
     fn invalid_bundles_and_non_appliance_hosts_get_errors() {
         for (request, expected) in [
-            ("\"releases\"\n", "a system of its own"),
+            ("\"releases\"\n", "not an appliance"),
             ("\"check\"\nposthouse-update 0\n", "not a Posthouse update"),
             ("\"check\"\n", "too short"),
-            ("\"install\"\nposthouse-update 1\n", "a system of its own"),
-            ("\"revert\"\n", "a system of its own"),
+            ("\"install\"\nposthouse-update 1\n", "not an appliance"),
+            ("\"revert\"\n", "not an appliance"),
         ] {
             let UpdateResponse::Failed(text) = send_request(request.as_bytes()).unwrap() else {
                 panic!("{request}")

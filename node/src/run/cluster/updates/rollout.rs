@@ -239,7 +239,7 @@ mod tests {
                 RolloutStep::Begun,
                 NodeUpdateState::default(),
                 short,
-                "stop: this node runs on a system of its own",
+                "stop: this node is not an appliance",
             ),
             (RolloutStep::Writing, node_installing("20 %", false), short, "wait: 20 %"),
             (RolloutStep::Writing, node_installing("20 %", false), long, "stop: 20 %"),

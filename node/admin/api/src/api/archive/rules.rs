@@ -26,7 +26,7 @@ pub(super) fn domain_name(context: &HttpContext, id: Uuid) -> String {
 pub(super) fn domain_id(context: &HttpContext, field: &str, name: &str) -> Result<Uuid, Problem> {
     let id = context.directory.domain_by_name(name).map(|domain| domain.id.0);
     id.or_else(|| name.parse().ok())
-        .ok_or_else(|| Problem::invalid(field, "there is no such domain here"))
+        .ok_or_else(|| Problem::invalid(field, "there is no such domain"))
 }
 
 fn view(context: &HttpContext, rules: ArchivePolicy) -> ArchiveRules {
@@ -49,7 +49,10 @@ fn view(context: &HttpContext, rules: ArchivePolicy) -> ArchiveRules {
 
 fn validate_rules(context: &HttpContext, input: ArchiveRules) -> Result<ArchivePolicy, Problem> {
     if input.scopes.len().max(input.retention.len()) > MAX_RULES {
-        return Err(Problem::invalid("retention", format!("there are at most {MAX_RULES} rules")));
+        return Err(Problem::invalid(
+            "retention",
+            format!("at most {MAX_RULES} rules are allowed"),
+        ));
     }
     let id =
         |name: Option<String>| name.map(|name| domain_id(context, "domain", &name)).transpose();
@@ -57,13 +60,16 @@ fn validate_rules(context: &HttpContext, input: ArchiveRules) -> Result<ArchiveP
     for ArchiveScope { domain, directions } in input.scopes {
         let domain = id(domain)?;
         if rules.scopes.iter().any(|known| known.domain == domain) {
-            return Err(Problem::invalid("domain", "there is a rule for this domain already"));
+            return Err(Problem::invalid("domain", "a rule for this domain already exists"));
         }
         rules.scopes.push(DomainScope { domain, directions: directions.into_iter().collect() });
     }
     for ArchiveRetention { domain, address: entered_address, direction, days } in input.retention {
         if days.is_some_and(|days| !(1..=MAX_RETENTION_DAYS).contains(&days)) {
-            return Err(Problem::invalid("days", format!("write 1 to {MAX_RETENTION_DAYS} days")));
+            return Err(Problem::invalid(
+                "days",
+                format!("the retention period must be between 1 and {MAX_RETENTION_DAYS} days"),
+            ));
         }
         let address = entered_address.as_deref().map(address).transpose()?;
         rules.retention.push(ArchiveRetentionRule {
@@ -91,7 +97,7 @@ async fn put_archive_rules(
 ) -> Result<Json<ArchiveRules>, Problem> {
     let rules = validate_rules(&context, input)?;
     let (change, shown) = (rules.set(), view(&context, rules));
-    let text = format!("the rules of the archive are {}", serde_json::json!(shown));
+    let text = format!("set the archive rules to {}", serde_json::json!(shown));
     apply_audited(&context, caller, change, text).await?;
     Ok(Json(shown))
 }

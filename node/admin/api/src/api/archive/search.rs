@@ -87,9 +87,10 @@ pub(crate) fn authorize_search(
         (None, None) => None,
     };
     account.and_then(|id| archive(context).searcher(caller.actor.clone(), id)).ok_or_else(|| {
-        tracing::warn!(target: "security", actor = ?caller.actor, "refused: no right to search the archive");
-        Problem::forbidden("the right to search the archive is missing")
-            .remedy("A full administrator grants it to a user by name.")
+        let actor = crate::api::audit::actor_name(context, &caller.actor);
+        tracing::warn!(target: "security", %actor, "archive search denied: permission missing");
+        Problem::forbidden("you do not have permission to search the archive")
+            .remedy("A full administrator can grant this permission to individual users.")
     })
 }
 

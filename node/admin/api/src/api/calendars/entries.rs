@@ -51,7 +51,7 @@ pub(super) fn parse_entries(
             }
             Some(same) if same.hash == entry.hash => {}
             Some(_) => {
-                let reason = "something else in the file has the same UID".to_owned();
+                let reason = "another entry in the file has the same UID".to_owned();
                 rejected.push((entry.label, reason));
             }
         }
@@ -61,9 +61,10 @@ pub(super) fn parse_entries(
 
 fn parse_error(error: ObjectFileError) -> Problem {
     let remedy = match error {
-        ObjectFileError::TooMany(..) => "Divide it into several files.",
+        ObjectFileError::TooMany(..) => "Split it into several files.",
         ObjectFileError::Invalid(_) => {
-            "Calendars, lists of tasks and notebooks take files in iCalendar (.ics), address books those in vCard (.vcf)."
+            "Use iCalendar files (.ics) for calendars, task lists and notebooks, and vCard files \
+             (.vcf) for address books."
         }
     };
     Problem::invalid("file", error.to_string()).remedy(remedy)
@@ -74,10 +75,10 @@ fn check_kind(folder: &ObjectFolder, entry: ParsedObject) -> ObjectResult {
         return Ok(entry);
     }
     let (what, fitting) = match entry.metadata.kind {
-        ObjectKind::Task => ("tasks", "a list of tasks"),
+        ObjectKind::Task => ("tasks", "a task list"),
         ObjectKind::Note => ("notes", "a notebook"),
         _ => ("events", "a calendar"),
     };
     let word = kind_label(kind_of(folder.purpose));
-    Err((entry.label, format!("this {word} keeps no {what}: import the file into {fitting}")))
+    Err((entry.label, format!("this {word} cannot contain {what}: import the file into {fitting}")))
 }

@@ -28,9 +28,13 @@ async fn export(
 ) -> Result<Response, Problem> {
     let folder = home.folder(context, folder).await?;
     if folder.size > MAX_EXPORT_BYTES {
-        let text = format!("this has {} MB, which is too much for one file", folder.size >> 20);
-        return Err(Problem::invalid("calendar", text)
-            .remedy("Take it along with a program that knows CalDAV and CardDAV."));
+        let text = format!(
+            "the folder contains {} MB, which is too large to export as one file",
+            folder.size >> 20
+        );
+        return Err(
+            Problem::invalid("calendar", text).remedy("Export it with a CalDAV or CardDAV client.")
+        );
     }
     let name = display_name(&folder);
     // Write the audit entry first, so that no export goes unrecorded.

@@ -97,7 +97,7 @@ fn describe_refusal(refusal: &Refusal) -> String {
     match refusal {
         Refusal::OverQuota(_) => "the mailbox is full".to_owned(),
         Refusal::PreconditionFailed | Refusal::UidConflict(_) => {
-            "a program has stored it at the same moment: import the file again".to_owned()
+            "a client saved the same entry at the same time: import the file again".to_owned()
         }
         other => other.to_string(),
     }

@@ -25,7 +25,7 @@ pub(super) fn purpose_of(kind: CalendarKind) -> FolderUse {
 pub(super) fn kind_label(kind: CalendarKind) -> &'static str {
     match kind {
         CalendarKind::Calendar => "calendar",
-        CalendarKind::Tasks => "list of tasks",
+        CalendarKind::Tasks => "task list",
         CalendarKind::Notes => "notebook",
         CalendarKind::Contacts => "address book",
     }

@@ -46,7 +46,7 @@ async fn publish(
 ) -> Result<Json<PublicationView>, Problem> {
     let folder = home.folder(context, id).await?;
     if folder.purpose != FolderUse::Calendar {
-        return Err(Problem::invalid("calendar", "only calendars are published"));
+        return Err(Problem::invalid("calendar", "only calendars can be published"));
     }
     let secret = match context.directory.publication(home.owner.id, id) {
         Some(known) => known.secret,
@@ -63,7 +63,7 @@ async fn withdraw(
     home: &MailboxAccess,
     id: u64,
 ) -> Result<StatusCode, Problem> {
-    let note = format!("no longer publishes {}", display_name(&home.folder(context, id).await?));
+    let note = format!("stopped publishing {}", display_name(&home.folder(context, id).await?));
     home.apply(context, vec![Publication::set(home.owner.id, id, None)], note).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -81,7 +81,7 @@ async fn publish_own_calendar(
 
 /// Permanently revokes the public URL of one of the caller's calendars.
 #[operation(DELETE "/session/calendars/{calendar}/publication", Authenticated, tag = "session",
-    responses((status = 204, description = "Not published any more")))]
+    responses((status = 204, description = "Unpublished")))]
 async fn withdraw_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -104,7 +104,7 @@ async fn publish_user_calendar(
 
 /// Permanently revokes the public URL of a user's calendar.
 #[operation(DELETE "/users/{id}/calendars/{calendar}/publication", ChangeAccounts, tag = "users",
-    responses((status = 204, description = "Not published any more")))]
+    responses((status = 204, description = "Unpublished")))]
 async fn withdraw_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

@@ -46,7 +46,7 @@ pub(super) fn parse(
     max_records: usize,
 ) -> Result<Vec<Record>, String> {
     if text.contains('\0') {
-        return Err("this is no text file: save the table as CSV".into());
+        return Err("the file is not a text file: save the table as CSV".into());
     }
     let (mut records, mut rest, mut line) = (Vec::new(), text, 0);
     while !rest.is_empty() && records.len() < max_records {
@@ -58,7 +58,9 @@ pub(super) fn parse(
             records.push(Record { line, fields });
         }
         if records.len() > MAX_RECORDS {
-            return Err(format!("more than {MAX_RECORDS} lines: split the file"));
+            return Err(format!(
+                "the file has more than {MAX_RECORDS} lines: split it into several files"
+            ));
         }
     }
     Ok(records)
@@ -71,7 +73,7 @@ fn record(text: &str, separator: char) -> Result<(Vec<String>, &str), String> {
         let (field, after) = field(rest, separator)?;
         fields.push(field.trim().to_owned());
         if fields.len() > MAX_FIELDS {
-            return Err(format!("more than {MAX_FIELDS} fields"));
+            return Err(format!("the line has more than {MAX_FIELDS} fields"));
         }
         match after.strip_prefix(separator) {
             Some(more) => rest = more,
@@ -212,9 +214,9 @@ mod tests {
     fn invalid_csv_is_rejected_with_a_reason() {
         for (text, expected) in [
             ("a;b\n\"x;2\n", "line 2: a quotation mark is not closed"),
-            ("PK\0\0", "no text file"),
+            ("PK\0\0", "not a text file"),
             (&";".repeat(MAX_FIELDS + 1), "more than 512 fields"),
-            (&"a\n".repeat(MAX_RECORDS + 2), "split the file"),
+            (&"a\n".repeat(MAX_RECORDS + 2), "split it into several files"),
         ] {
             let error = parse(text, ';', usize::MAX).unwrap_err();
             assert!(error.contains(expected), "{error}");

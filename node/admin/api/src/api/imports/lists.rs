@@ -132,7 +132,8 @@ impl ListImporter<'_> {
     ) -> Result<ResolvedMember, String> {
         if member.starts_with(['|', '/', ':', '#']) {
             return Err(format!(
-                "{member} is a program, a file or a folder: mail goes to addresses only. Take it out"
+                "{member} is a program, a file or a folder, but mail can be delivered only to \
+                 addresses. Remove it"
             ));
         }
         let Some(key) = self.split_name(member, within) else { return Ok(ResolvedMember::Address) };
@@ -145,7 +146,7 @@ impl ListImporter<'_> {
             }
             (None, Some(true)) => Ok(ResolvedMember::Pending),
             (None, None) if list.is_group => {
-                Err(format!("there is no {member}: import that first, or take it out"))
+                Err(format!("{member} does not exist: import it first, or remove it from the list"))
             }
             _ => Ok(ResolvedMember::Address),
         }
@@ -156,7 +157,7 @@ impl ListImporter<'_> {
         let (context, caller) = (self.context, self.caller);
         let (domain, local) = self
             .split_name(&list.name, self.domain)
-            .ok_or("its domain is none here: make the domain first")?;
+            .ok_or("its domain does not exist on this server: create the domain first")?;
         let existing = self.named(domain, &local);
         let is_match = |one: &&Account| {
             matches!(
@@ -173,7 +174,8 @@ impl ListImporter<'_> {
             && (!existing.is_empty() || self.pending.contains_key(&(domain, local.clone())))
         {
             return Err(format!(
-                "{local} is somebody's name: to send the mail on, set forwarding for that user"
+                "{local} is already the name of an account: to forward the mail, set up \
+                 forwarding for that user"
             ));
         }
         let resolved: Vec<_> = list
@@ -197,7 +199,11 @@ impl ListImporter<'_> {
             *kind = RowKind::Alias;
             input.addresses.retain(|address| *address != list.name);
             if !input.addresses.is_empty() {
-                return Err("it has members outside and several addresses: make contacts of those members first".into());
+                return Err(
+                    "the list has external members and several addresses: create contacts \
+                    for those members first"
+                        .into(),
+                );
             }
             AccountKind::Alias(AliasInfo {
                 targets: aliases::validate_targets(context, caller, domain, &list.members, None)

@@ -43,7 +43,10 @@ fn table(people: ImportedAccounts) -> ImportTable {
     let mut notes = people.warnings;
     let user = |(line, user): (usize, accounts::ImportedUser)| {
         if user.is_disabled {
-            notes.push(format!("{} is disabled there, and gets no password here.", user.name));
+            notes.push(format!(
+                "{} is disabled on the old server and is imported without a password.",
+                user.name
+            ));
         }
         UserRow {
             line,

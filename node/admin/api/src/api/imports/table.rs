@@ -106,7 +106,7 @@ impl ImportTable {
         let Some(head) = head else {
             let found = records[0].fields.iter().take(10).map(String::as_str).collect::<Vec<_>>();
             return Err(format!(
-                "the first line must name the columns, Name among them; it says: {}",
+                "the first line must contain the column headings, including Name; found: {}",
                 found.join(" | ").chars().take(200).collect::<String>()
             ));
         };
@@ -203,7 +203,8 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
     let mut user = UserRow { line: record.line, ..UserRow::default() };
     if record.fields.iter().skip(columns.len()).any(|field| !field.is_empty()) {
         let (has, of) = (record.fields.len(), columns.len());
-        user.problem = Some(format!("{has} fields for {of} columns: are the separators right?"));
+        user.problem =
+            Some(format!("the line has {has} fields for {of} columns: check the separators"));
     }
     for (text, (column, _)) in record.fields.into_iter().zip(columns) {
         // Exports never add a formula-escaping apostrophe to a password, so passwords are used as
@@ -369,8 +370,8 @@ mod tests {
     fn invalid_files_and_rows_are_reported() {
         for (text, expected) in [
             ("", "the file is empty"),
-            ("anna;Anna Berg\n", "the first line must name the columns"),
-            ("Name Password\nanna x\n", "the first line must name the columns"),
+            ("anna;Anna Berg\n", "the first line must contain the column headings"),
+            ("Name Password\nanna x\n", "the first line must contain the column headings"),
         ] {
             let error = read_table(text).err().unwrap();
             assert!(error.contains(expected), "{error}");

@@ -57,7 +57,7 @@ impl<'a> UserImporter<'a> {
         if !self.names.insert(&user.name) {
             let column = self.title("name");
             let problem = format!(
-                "{column}: {} stands in the table twice: leave one of the lines",
+                "{column}: {} appears twice in the table: remove one of the lines",
                 user.name
             );
             return (resolved.label, RowState::Bad, problem);
@@ -83,7 +83,7 @@ impl<'a> UserImporter<'a> {
         if let Some((address, line)) = taken {
             let column = self.column_of(user, address);
             let problem =
-                format!("{column}: {address} is in line {line} already: leave one of them");
+                format!("{column}: {address} is already used in line {line}: remove one of them");
             return (resolved.label, RowState::Bad, problem);
         }
         self.addresses.extend(addresses.into_iter().map(|address| (address, user.line)));
@@ -133,7 +133,10 @@ impl<'a> UserImporter<'a> {
             None => (user.name.as_str(), self.domain),
             Some((local, host)) => {
                 let found = self.domain_named(host).ok_or_else(|| {
-                    format!("{column}: {host} is no domain here: take it off the name, or make the domain first")
+                    format!(
+                        "{column}: the domain {host} does not exist on this server: remove \
+                        it from the name, or create the domain first"
+                    )
                 })?;
                 (local, found)
             }
@@ -157,7 +160,8 @@ impl<'a> UserImporter<'a> {
             if self.group_cache.named(self.context, resolved.domain, group).is_none() {
                 let column = self.title("groups");
                 return Err(format!(
-                    "{column}: there is no local group {group}: make it first, or take it out"
+                    "{column}: there is no local group {group}: create it first, or remove it \
+                     from the line"
                 ));
             }
         }
@@ -171,7 +175,8 @@ impl<'a> UserImporter<'a> {
             && self.domain_named(host).is_none()
         {
             return Err(format!(
-                "{column}: {address} is in no domain of ours: take it out, or make the domain first"
+                "{column}: {address} is not in a local domain: remove it, or create the domain \
+                 first"
             ));
         }
         // As for all accounts, an address with an explicit domain may have any local part.
@@ -228,7 +233,7 @@ impl<'a> UserImporter<'a> {
         match (user.addresses.iter().any(is_match), user.name.split('@').next() == Some(local)) {
             (_, true) => self.title("name"),
             (true, false) => self.title("addresses"),
-            (false, false) => "by the template".to_owned(),
+            (false, false) => "from the template".to_owned(),
         }
     }
 
@@ -250,6 +255,7 @@ impl<'a> UserImporter<'a> {
 /// addition to those of names.
 fn invalid_characters_message(text: &str, extra: &str) -> String {
     format!(
-        "{text} has other characters than letters from a to z, digits, . _ -{extra} (or a dot at an end): write it with these"
+        "{text} is invalid: use only the letters a to z, digits and . _ -{extra}, and do not \
+         begin or end with a dot"
     )
 }

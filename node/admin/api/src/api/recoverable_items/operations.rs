@@ -42,13 +42,14 @@ impl From<RecoverableItemsError> for Problem {
     fn from(error: RecoverableItemsError) -> Self {
         match error {
             RecoverableItemsError::LevelTooLow => {
-                let text = "some nodes run a program that knows no bin";
+                let text = "some nodes run a release that does not support recoverable items";
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
                     .remedy("Update all nodes first.")
             }
             RecoverableItemsError::Refused(Refusal::BadName) => {
-                Self::invalid("to", "no folder can be called so")
-                    .remedy("Separate levels by one /, and leave none empty.")
+                Self::invalid("to", "the folder name is invalid").remedy(
+                    "Separate folder levels with a single /, and do not leave a level empty.",
+                )
             }
             RecoverableItemsError::Refused(refusal) => refusal.into(),
             RecoverableItemsError::Store(error) => error.into(),
@@ -75,12 +76,14 @@ impl<'a> RecoverableItems<'a> {
         let account = caller.account.as_ref();
         let id = account.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?.id;
         if caller.uses_app_password {
-            return Err(Problem::forbidden("an application password does not open this")
-                .remedy("Use the password of the account."));
+            return Err(Problem::forbidden(
+                "an app password cannot be used to access recoverable \
+                items or the mailbox audit log",
+            )
+            .remedy("Sign in with the account password."));
         }
         if !context.auth.is_allowed(id, &peer.origin_for(Service::Jmap)) {
-            let reason =
-                "a rule of your administrator does not let you read mail from this network";
+            let reason = "an access rule does not allow you to read mail from this network";
             return Err(Problem::forbidden(reason));
         }
         Ok(Self { context, mailbox: MailboxId(id.0), administrator: None })
@@ -134,7 +137,7 @@ impl<'a> RecoverableItems<'a> {
             (validate_folder_name("folder", query.folder)?, query.since.map(Timestamp));
         let filter =
             RecoverableFilter { items: None, folder, since, include_replaced: query.replaced };
-        self.audit(&format!("looked into the bin{}", describe_search(&search))).await?;
+        self.audit(&format!("viewed the recoverable items{}", describe_search(&search))).await?;
         let stores = &self.context.stores;
         let page =
             stores.recoverable_items(self.mailbox, (filter, search), after, query.limit).await?;
@@ -194,7 +197,7 @@ impl<'a> RecoverableItems<'a> {
         query: MailboxAuditParams,
     ) -> Result<MailboxAuditList, Problem> {
         let text = validate::line("search", &query.search)?;
-        self.audit(&format!("looked who moved or deleted{}", describe_search(&text))).await?;
+        self.audit(&format!("viewed the mailbox audit log{}", describe_search(&text))).await?;
         let (since, after, limit) = (query.since.map(Timestamp), query.after, query.limit);
         let request = AuditLogQuery { text, since, after, limit };
         let page = self.context.stores.audit_log(self.mailbox, request).await?;
@@ -210,18 +213,22 @@ impl<'a> RecoverableItems<'a> {
     ) -> Result<RecoveryResultView, Problem> {
         let (to, filter) =
             (validate_folder_name("to", selection.to.take())?, parse_selection(selection)?);
-        self.audit(&format!("asked to get back from the bin: {}", describe_selection(&filter)))
-            .await?;
+        self.audit(&format!(
+            "requested the recovery of recoverable items: {}",
+            describe_selection(&filter)
+        ))
+        .await?;
         let change = RecoverableChange::Recover { filter, to };
         let result =
             self.context.stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?;
         if result.is_over_quota {
             let text = format!(
-                "the mailbox is full: {} came back, the rest stays in the bin",
+                "the mailbox is full: {} items were recovered, and the rest remain in \
+                 recoverable items",
                 result.items
             );
             return Err(Problem::new(StatusCode::CONFLICT, "mailbox_full", text)
-                .remedy("Make room or have the quota raised, then ask again."));
+                .remedy("Free up space or ask for a larger quota, then try again."));
         }
         Ok(result_view(result))
     }
@@ -231,11 +238,14 @@ impl<'a> RecoverableItems<'a> {
         selection: ItemSelectionInput,
     ) -> Result<RecoveryResultView, Problem> {
         if selection.to.is_some() {
-            return Err(Problem::invalid("to", "what is erased goes nowhere"));
+            return Err(Problem::invalid(
+                "to",
+                "a target folder cannot be specified when purging items",
+            ));
         }
         let filter = RecoverableFilter { include_replaced: true, ..parse_selection(selection)? };
         self.audit(&format!(
-            "asked to erase from the bin for good: {}",
+            "requested the purge of recoverable items: {}",
             describe_selection(&filter)
         ))
         .await?;
@@ -243,9 +253,9 @@ impl<'a> RecoverableItems<'a> {
         let result =
             self.context.stores.recover_or_purge(self.mailbox, change, REQUEST_TIME_BUDGET).await?;
         if result.is_on_hold {
-            let text = "a hold covers this mailbox: nothing is erased";
+            let text = "the mailbox is on legal hold: items cannot be purged";
             return Err(Problem::new(StatusCode::CONFLICT, "held", text)
-                .remedy("Have the hold lifted first."));
+                .remedy("The legal hold must be released first."));
         }
         Ok(result_view(result))
     }
@@ -261,40 +271,53 @@ fn validate_folder_name(field: &str, name: Option<String>) -> Result<Option<Stri
     let is_valid = |name: &String| name.len() <= 2000 && !name.contains(char::is_control);
     match name.as_ref().is_none_or(is_valid) {
         true => Ok(name),
-        false => Err(Problem::invalid(field, "no folder is called so")),
+        false => Err(Problem::invalid(
+            field,
+            "the folder name is too long or contains control characters",
+        )),
     }
 }
 
 fn parse_cursor(text: &str) -> Result<(Timestamp, RecoverableItemId), Problem> {
     let read = |(at, id): (&str, &str)| Some((Timestamp(at.parse().ok()?), id.parse().ok()?));
     let cursor = text.split_once('_').and_then(read);
-    cursor.ok_or_else(|| Problem::invalid("after", "this is not `next` of a page"))
+    cursor.ok_or_else(|| {
+        Problem::invalid(
+            "after",
+            "the cursor is invalid: use the `next` value of the previous page",
+        )
+    })
 }
 
 fn parse_selection(
     ItemSelectionInput { items, folder, since, all, .. }: ItemSelectionInput,
 ) -> Result<RecoverableFilter, Problem> {
     if !all && items.is_none() && folder.is_none() && since.is_none() {
-        return Err(Problem::invalid("items", "nothing is chosen")
-            .remedy("Name items, a folder or a time, or say all."));
+        return Err(Problem::invalid("items", "no items are selected")
+            .remedy("Specify items, a folder or a time, or select all items."));
     }
     if items.as_ref().is_some_and(|items| items.len() > RecoverableFilter::MAX_ITEMS) {
         return Err(Problem::invalid(
             "items",
-            format!("at most {} at once", RecoverableFilter::MAX_ITEMS),
+            format!(
+                "at most {} items can be selected in one request",
+                RecoverableFilter::MAX_ITEMS
+            ),
         )
-        .remedy("Name their folder, or the time when they were deleted."));
+        .remedy("Select them by folder or by deletion time instead."));
     }
     let ids = items.map(|items| items.iter().map(|id| id.parse()).collect()).transpose();
-    let items = ids.map_err(|_| Problem::invalid("items", "ids of the bin look like 12-345"))?;
+    let items = ids.map_err(|_| {
+        Problem::invalid("items", "a recoverable item ID must have the form 12-345")
+    })?;
     let (folder, since) = (validate_folder_name("folder", folder)?, since.map(Timestamp));
     Ok(RecoverableFilter { items, folder, since, include_replaced: false })
 }
 
 fn describe_selection(filter: &RecoverableFilter) -> String {
     let mut description =
-        filter.items.as_ref().map_or("all".into(), |ids| format!("{} chosen", ids.len()));
-    description.extend(filter.folder.as_ref().map(|folder| format!(" of {folder:?}")));
+        filter.items.as_ref().map_or("all".into(), |ids| format!("{} selected", ids.len()));
+    description.extend(filter.folder.as_ref().map(|folder| format!(" from {folder:?}")));
     let since = filter.since.and_then(|since| utc::format(since.seconds(), "%FT%TZ"));
     description.extend(since.map(|since| format!(" deleted since {since}")));
     description

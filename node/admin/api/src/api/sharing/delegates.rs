@@ -27,8 +27,8 @@ pub(super) fn find_delegate(
     let who = home.resolve_sharee(context, who)?;
     match context.directory.account(who) {
         Some(_) => Ok(who),
-        None => Err(Problem::invalid("who", "not everybody can act in one name")
-            .remedy("Name users and groups.")),
+        None => Err(Problem::invalid("who", "a delegate cannot be everyone or a whole domain")
+            .remedy("Specify individual users or groups.")),
     }
 }
 
@@ -39,10 +39,12 @@ async fn add_delegate(
 ) -> Result<Json<Vec<ColleagueView>>, Problem> {
     let (owner, delegate) = (home.owner.id, find_delegate(context, home, &input.who)?);
     if context.directory.delegates_of(owner).len() >= Delegate::MAX {
-        let text = format!("there are {} already, which is the most", Delegate::MAX);
-        return Err(Problem::invalid("who", text).remedy("Name a group of them."));
+        let text = format!("the limit of {} delegates or members is reached", Delegate::MAX);
+        return Err(
+            Problem::invalid("who", text).remedy("Add a group instead of individual users.")
+        );
     }
-    let note = format!("{} acts in its name", colleague_view(context, delegate).name);
+    let note = format!("added the delegate {}", colleague_view(context, delegate).name);
     home.apply(context, vec![Delegate { owner, delegate }.set(true)], note).await?;
     Ok(Json(delegates(context, owner)))
 }
@@ -54,9 +56,9 @@ async fn remove_delegate(
 ) -> Result<StatusCode, Problem> {
     let (owner, delegate) = (home.owner.id, AccountId(delegate));
     if !context.directory.delegates_of(owner).contains(&delegate) {
-        return Err(Problem::not_found("deputy or member"));
+        return Err(Problem::not_found("delegate or member"));
     }
-    let note = format!("{} no longer acts in its name", colleague_view(context, delegate).name);
+    let note = format!("removed the delegate {}", colleague_view(context, delegate).name);
     home.apply(context, vec![Delegate { owner, delegate }.set(false)], note).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -76,7 +78,7 @@ async fn add_own_delegate(
 
 /// Removes one of the caller's delegates.
 #[operation(DELETE "/session/deputies/{who}", Authenticated, operation_id = "dismiss_own_deputy",
-    tag = "session", responses((status = 204, description = "No deputy any more")))]
+    tag = "session", responses((status = 204, description = "Removed")))]
 async fn remove_own_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -100,7 +102,7 @@ async fn add_user_delegate(
 /// Removes a delegate from a user, or a member from a shared mailbox.
 #[operation(DELETE "/users/{id}/deputies/{who}", ChangeAccounts,
     operation_id = "dismiss_user_deputy", tag = "users",
-    responses((status = 204, description = "No deputy any more")))]
+    responses((status = 204, description = "Removed")))]
 async fn remove_user_delegate(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

@@ -17,7 +17,7 @@ fn stored_name(input: &MailFolderName) -> Result<String, Problem> {
     let name = validate::line("name", &input.name)?;
     let levels: Vec<&str> = name.split('/').map(str::trim).filter(|one| !one.is_empty()).collect();
     if levels.is_empty() {
-        return Err(Problem::invalid("name", "what is it called?"));
+        return Err(Problem::invalid("name", "a name is required"));
     }
     Ok(format!("{PUBLIC_FOLDERS}/{}", levels.join("/")))
 }
@@ -51,7 +51,9 @@ fn open_public_folders(
     let home = MailboxAccess::for_update(context, caller, id)?;
     match home.owner.is_public() {
         true => Ok(home),
-        false => Err(Problem::forbidden("only public folders are made, renamed and removed here")),
+        false => Err(Problem::forbidden(
+            "this operation can create, rename and delete only public folders",
+        )),
     }
 }
 
@@ -112,7 +114,7 @@ async fn make_public_folder(
     Input(input): Input<MailFolderName>,
 ) -> Result<(StatusCode, Json<MailFolderList>), Problem> {
     let (home, name) = (open_public_folders(&context, &caller, id)?, stored_name(&input)?);
-    let note = format!("made the folder {name}");
+    let note = format!("created the folder {name}");
     let request = Request::CreateFolder { mailbox: home.mailbox(), name, purpose: FolderUse::None };
     create_or_rename(&context, &home, request, note).await?;
     Ok((StatusCode::CREATED, list(&context, &home).await?))
@@ -146,10 +148,10 @@ async fn remove_public_folder(
 ) -> Result<StatusCode, Problem> {
     let home = open_public_folders(&context, &caller, id)?;
     let name = home.mail_folder(&context, folder).await?.name;
-    let note = format!("removed the folder {name}");
+    let note = format!("deleted the folder {name}");
     match context.stores.request(Request::RemoveFolder { mailbox: home.mailbox(), name }).await? {
         Response::Refused(refusal @ Refusal::FolderInUse) => {
-            return Err(Problem::from(refusal).remedy("Remove the folders below it first."));
+            return Err(Problem::from(refusal).remedy("Delete its subfolders first."));
         }
         Response::Refused(refusal) => return Err(refusal.into()),
         _ => {}

@@ -103,7 +103,7 @@ impl MailboxAccess {
         let Response::Folders(mut folders) =
             self.send_request(context, Request::Folders { mailbox: self.mailbox() }).await?
         else {
-            return Err(Problem::internal("another answer than was asked for"));
+            return Err(Problem::internal("the store returned an unexpected response"));
         };
         let is_shown =
             |folder: &Folder| !self.owner.is_public() || self.display_name(folder) != folder.name;
@@ -153,7 +153,7 @@ impl MailboxAccess {
     ) -> Result<AccountId, Problem> {
         let who = validate::line("who", who)?;
         if who.is_empty() {
-            return Err(Problem::invalid("who", "who is it?"));
+            return Err(Problem::invalid("who", "a user or group is required"));
         }
         let mut visibility = context.directory.sharee_scope(self.owner.domain);
         if let Some(caller) = &self.administrator {
@@ -165,13 +165,13 @@ impl MailboxAccess {
         }
         match context.directory.resolve_sharee(&who, visibility) {
             Ok(who) if who == self.owner.id => {
-                Err(Problem::invalid("who", "it is this user's own: nobody shares with himself"))
+                Err(Problem::invalid("who", "a user cannot share with their own account"))
             }
             Ok(who) => Ok(who),
             Err(error) => Err(Problem::invalid("who", error.to_string()).remedy(match error {
-                ShareeError::NoMailbox(_) => "Name users and groups.",
+                ShareeError::NoMailbox(_) => "Specify individual users or groups.",
                 ShareeError::NotFound(_) | ShareeError::Ambiguous(_) => {
-                    "Give the address, as the address book shows it."
+                    "Enter the address as it appears in the global address list."
                 }
             })),
         }
@@ -193,7 +193,7 @@ impl MailboxAccess {
             let (objects, more) = match context.stores.request(request).await? {
                 Response::Objects { objects, more } => (objects, more),
                 Response::Refused(refusal) => return Err(refusal.into()),
-                _ => return Err(Problem::internal("another answer than was asked for")),
+                _ => return Err(Problem::internal("the store returned an unexpected response")),
             };
             let Some(last) = objects.last() else { return Ok(()) };
             after = last.row.name.clone();
@@ -256,7 +256,7 @@ fn check_level(context: &HttpContext) -> Result<(), Problem> {
     if context.stores.level() >= Request::OBJECTS_LEVEL {
         return Ok(());
     }
-    let text = "some nodes run a program that knows no calendars and shared folders";
+    let text = "some nodes run a release that does not support calendars and shared folders";
     Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
         .remedy("Update all nodes first."))
 }

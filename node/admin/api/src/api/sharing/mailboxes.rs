@@ -76,7 +76,10 @@ async fn create_shared_mailbox(
     Input(input): Input<SharedMailboxInput>,
 ) -> Result<(StatusCode, Json<SharedMailboxView>), Problem> {
     if input.members.len() > Delegate::MAX {
-        return Err(Problem::invalid("members", format!("at most {}: use a group", Delegate::MAX)));
+        return Err(Problem::invalid(
+            "members",
+            format!("at most {} members are allowed: use a group", Delegate::MAX),
+        ));
     }
     let home = plan_account(&context, &caller, &input.account, AccountState::SHARED)?;
     let mut members = Vec::new();

@@ -13,10 +13,10 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 fn verb(level: AccessLevel) -> &'static str {
     match level {
-        AccessLevel::Busy => "sees the busy times of",
-        AccessLevel::Read => "sees",
-        AccessLevel::Write => "changes",
-        AccessLevel::Own => "manages",
+        AccessLevel::Busy => "can view the free/busy times of",
+        AccessLevel::Read => "can view",
+        AccessLevel::Write => "can edit",
+        AccessLevel::Own => "can manage",
     }
 }
 
@@ -62,13 +62,17 @@ async fn share(
 ) -> Result<Json<Vec<ShareView>>, Problem> {
     let (what, has_events) = home.describe_folder(context, folder).await?;
     if input.access == AccessLevel::Busy && !has_events {
-        return Err(Problem::invalid("access", "only a calendar says when somebody is busy"));
+        return Err(Problem::invalid("access", "free/busy access applies only to calendars"));
     }
     let (owner, who) = (home.owner.id, home.resolve_sharee(context, &input.who)?);
     let known = context.directory.folder_shares(owner, folder);
     if known.len() >= Share::MAX && !known.iter().any(|share| share.grantee == who) {
-        let text = format!("{} users and groups see it already, which is the most", Share::MAX);
-        return Err(Problem::invalid("who", text).remedy("Share it with a group of them."));
+        let text = format!(
+            "the folder is already shared with the maximum of {} users and groups",
+            Share::MAX
+        );
+        return Err(Problem::invalid("who", text)
+            .remedy("Share it with a group instead of individual users."));
     }
     let change = Share::set(owner, folder, who, Some(input.access.into()));
     let note = format!("{} {} {what}", colleague_view(context, who).name, verb(input.access));
@@ -85,9 +89,9 @@ async fn unshare(
     let (what, _) = home.describe_folder(context, folder).await?;
     let (owner, who) = (home.owner.id, AccountId(who));
     if !context.directory.folder_shares(owner, folder).iter().any(|share| share.grantee == who) {
-        return Err(Problem::not_found("user or group that sees it"));
+        return Err(Problem::not_found("share for this user or group"));
     }
-    let note = format!("{} no longer sees {what}", colleague_view(context, who).name);
+    let note = format!("{} no longer has access to {what}", colleague_view(context, who).name);
     home.apply(context, vec![Share::set(owner, folder, who, None)], note).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -106,7 +110,7 @@ async fn share_own_folder(
 
 /// Revokes a share of one of the caller's folders.
 #[operation(DELETE "/session/folders/{folder}/shares/{who}", Authenticated, tag = "session",
-    responses((status = 204, description = "Not shared any more")))]
+    responses((status = 204, description = "Share removed")))]
 async fn unshare_own_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -129,7 +133,7 @@ async fn share_user_folder(
 
 /// Revokes a share of a user's folder.
 #[operation(DELETE "/users/{id}/folders/{folder}/shares/{who}", ChangeAccounts, tag = "users",
-    responses((status = 204, description = "Not shared any more")))]
+    responses((status = 204, description = "Share removed")))]
 async fn unshare_user_folder(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

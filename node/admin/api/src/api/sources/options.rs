@@ -44,7 +44,7 @@ pub(crate) fn from_mapping(
     };
     match unused {
         Some(name) => {
-            let text = format!("{name} cannot be set for this kind of directory");
+            let text = format!("{name} cannot be set for this type of directory");
             Err(Problem::invalid("mapping", text))
         }
         None => Ok(options),

@@ -39,16 +39,20 @@ impl ExpiryWarning {
             || stored(INTERNAL_CA_SECRET).is_some_and(|it| it.issuer == presented.issuer);
         let remedy = match () {
             () if is_installed && directory.flag(key::ACME) => {
-                "Another one is ordered by itself. The page Certificate says what is in the way."
+                "The certificate is renewed automatically with ACME. System › TLS certificate \
+                 shows why the renewal has not succeeded."
             }
             () if is_installed => {
-                "Get a new one from the authority, and give it on the page Certificate or by posthouse certificate set."
+                "Obtain a new certificate from your CA, and install it under System › TLS \
+                 certificate or with posthouse certificate set."
             }
             () if is_from_internal_ca() => {
-                "The node makes another one by itself. Its log says what is in the way."
+                "The node renews the certificate automatically. Its log shows why the renewal \
+                 has not succeeded."
             }
             () => {
-                "Put a new one into the files custom-cert.pem and custom-key.pem of this node, in the folder tls of its data folder."
+                "Replace custom-cert.pem and custom-key.pem in the tls folder of this node's \
+                 data directory."
             }
         };
         Some(Self { urgency, critical, message, remedy: remedy.to_owned() })
