@@ -37,10 +37,25 @@ pub fn openapi() -> String {
 
 fn document_from_types() -> Value {
     let mut document = Preamble::openapi();
-    for operation in operations() {
+    for operation in operations().iter().filter(|operation| operation.deprecation.is_none()) {
         (operation.describe)(&mut document);
     }
-    serde_json::to_value(document).unwrap_or_default()
+    let mut document = serde_json::to_value(document).unwrap_or_default();
+    add_deprecated_paths(&mut document);
+    document
+}
+
+/// Describes each deprecated path as a copy of its successor, whose path is in `x-successor`.
+fn add_deprecated_paths(document: &mut Value) {
+    for operation in operations() {
+        let Some(deprecation) = operation.deprecation else { continue };
+        let method = operation.method.to_lowercase();
+        let mut entry = document["paths"][deprecation.successor][method.as_str()].clone();
+        entry["operationId"] = json!(deprecation.operation_id);
+        entry["deprecated"] = json!(true);
+        entry["x-successor"] = json!(deprecation.successor);
+        document["paths"][operation.path][method.as_str()] = entry;
+    }
 }
 
 #[cfg(test)]
@@ -53,5 +68,28 @@ mod tests {
         assert_eq!(schema_limits::add(&mut document), [""; 0]);
         let name = &document["components"]["schemas"]["AccountInput"]["properties"]["name"];
         assert_eq!(name["maxLength"], 256);
+    }
+
+    #[test]
+    fn operation_ids_are_unique() {
+        let document = document_from_types();
+        let mut seen = std::collections::HashSet::new();
+        for operation in operations() {
+            let entry = &document["paths"][operation.path][operation.method.to_lowercase()];
+            assert!(seen.insert(entry["operationId"].as_str().unwrap()), "{operation:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_old_path_is_deprecated() {
+        let document = document_from_types();
+        let old = &document["paths"]["/kept-mailboxes/{id}/give"]["post"];
+        let new = &document["paths"]["/retained-mailboxes/{id}/transfer"]["post"];
+        assert_eq!(old["operationId"], "give_kept");
+        assert_eq!(old["deprecated"], true);
+        assert_eq!(old["x-successor"], "/retained-mailboxes/{id}/transfer");
+        assert_eq!(new["operationId"], "transfer_retained_mailbox");
+        assert!(new["deprecated"].is_null());
+        assert_eq!(old["requestBody"], new["requestBody"]);
     }
 }

@@ -207,7 +207,9 @@ async fn client_certificates(State(context): State<Arc<HttpContext>>) -> Json<Cl
 }
 
 /// Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
-#[operation(POST "/client-certificates/authorities", Full, tag = "authentication",
+#[operation(POST "/client-certificates/cas", Full,
+    alias = "/client-certificates/authorities" as "trust_authority",
+    operation_id = "trust_client_ca", tag = "authentication",
     responses((status = 204, description = "Trusted")))]
 async fn trust_authority(
     State(context): State<Arc<HttpContext>>,
@@ -219,7 +221,9 @@ async fn trust_authority(
 }
 
 /// Stops trusting a CA.
-#[operation(DELETE "/client-certificates/authorities", Full, tag = "authentication",
+#[operation(DELETE "/client-certificates/cas", Full,
+    alias = "/client-certificates/authorities" as "distrust_authority",
+    operation_id = "distrust_client_ca", tag = "authentication",
     responses((status = 204, description = "No longer trusted")))]
 async fn distrust_authority(
     State(context): State<Arc<HttpContext>>,

@@ -135,7 +135,9 @@ async fn mail_reports(
 }
 
 /// Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
-#[operation(POST "/messages/{id}/wrong", Full, tag = "mail")]
+#[operation(POST "/messages/{id}/misclassified", Full,
+    alias = "/messages/{id}/wrong" as "correct_message",
+    operation_id = "report_misclassified_message", tag = "mail")]
 async fn correct_message(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

@@ -136,7 +136,8 @@ fn is_address(text: &str) -> bool {
 
 /// Returns the server that receives mail for a domain's recipients who are not local (split-domain
 /// routing).
-#[operation(GET "/domains/{id}/elsewhere", Full, operation_id = "get_elsewhere", tag = "domains")]
+#[operation(GET "/domains/{id}/split-domain", Full,
+    alias = "/domains/{id}/elsewhere" as "get_elsewhere", tag = "domains")]
 async fn get_split_domain_host(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -148,7 +149,8 @@ async fn get_split_domain_host(
 
 /// Sets the server that receives mail for a domain's recipients who are not local, for a migration
 /// or for a backup MX.
-#[operation(PUT "/domains/{id}/elsewhere", Full, operation_id = "set_elsewhere", tag = "domains")]
+#[operation(PUT "/domains/{id}/split-domain", Full,
+    alias = "/domains/{id}/elsewhere" as "set_elsewhere", tag = "domains")]
 async fn set_split_domain_host(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

@@ -28,7 +28,8 @@ use crate::{
 /// The maximum length of a folder name in bytes; see `posthouse_store`.
 const MAX_FOLDER_NAME_BYTES: usize = 240;
 
-/// How the mailbox of a removed user is handled. By default it is retained; see `/kept-mailboxes`.
+/// How the mailbox of a removed user is handled. By default it is retained; see
+/// `/retained-mailboxes`.
 /// A mailbox under a hold can only be retained.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]

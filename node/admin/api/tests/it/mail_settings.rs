@@ -90,3 +90,15 @@ async fn protocol_paths_do_not_serve_the_web_ui() {
         assert_eq!(admin.get(path).await.status.as_u16(), status, "{path}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deprecated_and_current_paths_serve_the_same_resource() {
+    let (_node, mut admin) = started().await;
+    let schedule = json!({"times": "Mon-Fri 08:00-18:00"});
+    send(&mut admin, "PUT", "schedules/office", schedule, 200).await;
+    let current = send(&mut admin, "GET", "schedules", Value::Null, 200).await;
+    assert!(current.to_string().contains("office"), "{current}");
+    assert_eq!(send(&mut admin, "GET", "times", Value::Null, 200).await, current);
+    send(&mut admin, "DELETE", "times/office", Value::Null, 204).await;
+    send(&mut admin, "DELETE", "schedules/office", Value::Null, 404).await;
+}
