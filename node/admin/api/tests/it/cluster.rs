@@ -31,11 +31,11 @@ async fn audit(client: &mut Client) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_dry_run_shows_the_plan_and_changes_nothing() {
     let (node, mut admin) = started().await;
-    let steps = vec!["Node 3 is emptied.".to_owned(), "Node 3 is removed for good.".to_owned()];
+    let steps = vec!["Node 3 is emptied.".to_owned(), "Node 3 is removed permanently.".to_owned()];
     node.cluster.plan(ClusterPlan { steps, ..ClusterPlan::default() });
     let remove = json!({"kind": "remove", "node": 3});
     let shown = expect(order(&mut admin, remove.clone(), true).await, 200);
-    assert_eq!(shown["steps"][1], "Node 3 is removed for good.");
+    assert_eq!(shown["steps"][1], "Node 3 is removed permanently.");
     assert_eq!(shown["done"], false);
     assert!(node.cluster.orders.lock().unwrap().is_empty());
     assert!(!audit(&mut admin).await.contains("remove node 3"));

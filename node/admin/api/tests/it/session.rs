@@ -396,7 +396,7 @@ async fn basic_authentication_creates_no_session() {
         ("an application password", &app_password, who, &[], 200),
         ("administering with it", &app_password, users, &[], 403),
         ("changing with it", &app_password, ("DELETE", "/api/v1/session"), &[ours], 403),
-        ("one for mail programs", &mail, who, &[], 401),
+        ("one for mail clients", &mail, who, &[], 401),
     ] {
         let mut client = node.client();
         let headers = [headers, &[("authorization", credential)]].concat();

@@ -71,7 +71,7 @@ async fn interrupted_run_keeps_points_usable_and_uploads_nothing_twice() {
         assert_eq!(
             saved_items(&fixture.repository(), backups[1].0).await,
             backups[1].1,
-            "{cut}: older ones are mended too"
+            "{cut}: older ones are repaired too"
         );
         // The total covers 14 new messages and the 3 that survive in a compacted pack, which an
         // interruption may cause to be uploaded twice more.
