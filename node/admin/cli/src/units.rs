@@ -134,6 +134,8 @@ pub(super) fn parse_days(text: &str) -> Result<u32, String> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
     use super::*;
 
     #[test]
@@ -194,5 +196,25 @@ mod tests {
         assert_eq!(parse_minutes("1d"), Ok(1440));
         assert_eq!(parse_hours("2d"), Ok(48));
         assert_eq!(parse_days("48h"), Ok(2));
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(26), ..ProptestConfig::default() })]
+
+        #[test]
+        fn sizes_are_scaled_exactly(number in 0_u64..1 << 24, power in 0_usize..5) {
+            let text = format!("{number}{}", ["B", "KB", "MB", "GB", "TB"][power]);
+            prop_assert_eq!(BYTES.parse(&text), Ok(number << (10 * power)));
+        }
+
+        #[test]
+        fn any_text_is_rejected_or_within_the_limit(text in "[0-9.]{0,45} ?[a-zé/]{0,3}") {
+            for unit in [BYTES_PER_SECOND, MEGABYTES, SECONDS, DAYS] {
+                match unit.parse(&text) {
+                    Ok(value) => prop_assert!(value <= unit.max),
+                    Err(error) => prop_assert!(error.contains(unit.example)),
+                }
+            }
+        }
     }
 }
