@@ -46,7 +46,7 @@ pub struct PeerHealth {
 /// which node is the leader.
 pub trait ClusterControl: Send + Sync {
     /// Checks whether settings can be changed now. The error gives the reason as a sentence
-    /// fragment, such as `this node reaches no majority of the cluster (node 2 cannot be reached)`.
+    /// fragment, such as `this node cannot reach a quorum of the cluster (node 2 cannot be reached)`.
     /// It is called before every change and by every page, so it must return immediately from
     /// memory.
     fn writable(&self) -> Result<(), String>;

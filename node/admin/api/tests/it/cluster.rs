@@ -115,7 +115,7 @@ async fn settings_are_read_only_without_a_quorum() {
     let (node, mut admin) = started().await;
     let anna = node.user("anna", Rights::None, node.domain).await.0;
     let mut user = node.login("anna").await;
-    let reason = "this node reaches no majority of the cluster (node 2 cannot be reached)";
+    let reason = "this node cannot reach a quorum of the cluster (node 2 cannot be reached)";
     let message = format!("settings are read-only at the moment: {reason}");
     node.cluster.read_only(Some(reason));
     for (method, path, body) in [

@@ -96,7 +96,7 @@ fn status_shows_leaders_lag_and_connectivity() {
 fn status_highlights_unreachable_and_removed_nodes() {
     let mut status = two_nodes();
     status.settings_writable = false;
-    status.read_only_reason = "this node reaches no majority".to_owned();
+    status.read_only_reason = "this node cannot reach a quorum".to_owned();
     status.domain_group.quorum = false;
     status.domain_group.leader = None;
     status.nodes[0].reachable = false;
@@ -106,7 +106,7 @@ fn status_highlights_unreachable_and_removed_nodes() {
     for wanted in [
         "without a leader",
         "NO QUORUM",
-        "Settings: READ-ONLY: this node reaches no majority",
+        "Settings: READ-ONLY: this node cannot reach a quorum",
         "UNREACHABLE",
         "removed",
         "! evil \u{fffd}[2J",
