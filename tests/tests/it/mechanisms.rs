@@ -398,7 +398,7 @@ const THIRD_PARTY_CLIENTS: &[(&str, &str, Option<&str>)] = &[
     (
         "curl, IMAP, EXTERNAL",
         "curl -sv {curl} -X NOOP imaps://localhost:{imaps}/",
-        Some("signed on"),
+        Some("logged in"),
     ),
     ("curl, POP3, EXTERNAL", "curl -sv {curl} pop3s://localhost:{pop3s}/", Some("+OK 0 messages")),
     (
