@@ -440,7 +440,7 @@ fn deleted_user_is_disabled_but_mass_removal_needs_confirmation() {
             tokio::time::sleep(std::time::Duration::from_millis(500)).await;
             fixture.sync().await?;
         }
-        ensure!(is_removed(), "heidi can still sign on");
+        ensure!(is_removed(), "heidi can still sign in");
         assert_eq!(fixture.recipients("heidi@example.test"), 1, "mail is still taken");
 
         let leave: Vec<_> =

@@ -113,14 +113,14 @@ fn check_login(lab: &AdLab, node: &TestNode) -> Result<SoftAssertions> {
     };
     for name in ["mueller", "mueller2", "weber", "weber2", "schmidt", "schmidt2", "hidden"] {
         let refused = try_with(name, name)?;
-        checks.check(refused.is_none(), || format!("{name} cannot sign on: {refused:?}"));
+        checks.check(refused.is_none(), || format!("{name} cannot sign in: {refused:?}"));
     }
     // The controller accepts this password for schmidt@ad.example.test, because that is the UPN of
     // schmidt2.
     let refused = try_with("schmidt", "schmidt2")?;
     checks.check(refused.is_some(), || "schmidt2 is in the mailbox of schmidt".to_owned());
     for name in ["info", "accounts"] {
-        checks.check(try_with(name, name)?.is_some(), || format!("{name} signs on"));
+        checks.check(try_with(name, name)?.is_some(), || format!("{name} can sign in"));
     }
     // A user opens a shared mailbox by appending its name to the login name.
     for (name, mailbox, allowed) in

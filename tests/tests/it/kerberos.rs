@@ -89,7 +89,7 @@ fn rejected_tickets_have_correct_reason_and_explanation() {
                 "no key for the ticket's service",
             ),
             (
-                "stranger",
+                "unmapped user",
                 &good,
                 &unmapped,
                 "imap@mail.example.test",

@@ -351,7 +351,7 @@ fn check_matrix(fixture: &MechanismFixture) -> Result<()> {
                 }
                 let cell = match (offered, got) {
                     (false, Err(_)) => "not offered",
-                    (_, Ok(())) => "signed on",
+                    (_, Ok(())) => "signed in",
                     (true, Err(_)) => "refused",
                 };
                 *counts.entry(cell).or_insert(0) += 1;
@@ -456,7 +456,7 @@ fn check_third_party_clients(fixture: &MechanismFixture) -> Result<()> {
             Some(wanted) => output.status.success() && output_text.contains(wanted),
             None => !output.status.success(),
         };
-        println!("| {what} | {} |", if wanted.is_some() { "signed on" } else { "refused" });
+        println!("| {what} | {} |", if wanted.is_some() { "signed in" } else { "refused" });
         ensure!(
             good,
             "{what}: {line}\n{}\n{output_text}\n{}",

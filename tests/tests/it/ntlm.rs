@@ -396,7 +396,7 @@ impl NtlmFixture {
         while self.client(attempt).await?.trim() != "OK" {
             ensure!(begin.elapsed() < TIMEOUT, "{}", self.explain_last_failure()?);
         }
-        println!("signed on {:?} after the controller came back", begin.elapsed());
+        println!("signed in {:?} after the controller came back", begin.elapsed());
         Ok(())
     }
 
@@ -439,7 +439,7 @@ impl NtlmFixture {
                 }
             }
         }
-        println!("{count} sign-ons while the key was changed three times");
+        println!("{count} sign-ins while the key was changed three times");
         // Restarting the controller forces a new secure channel, which uses the new password.
         self.lab.dc_stop().await?;
         self.lab.dc_start().await?;
@@ -541,7 +541,7 @@ fn ntlm_works_on_all_nodes_concurrently_and_without_a_leader() {
         while ntlm_login_at(&cluster, survivor, &python, password).await?.trim() != "OK" {
             ensure!(begin.elapsed() < TIMEOUT, "{}", cluster.node(survivor).log());
         }
-        println!("signed on {:?} after all other nodes died", begin.elapsed());
+        println!("signed in {:?} after all other nodes died", begin.elapsed());
         Ok(())
     });
 }

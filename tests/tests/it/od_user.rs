@@ -274,7 +274,7 @@ fn user_disabled_in_open_directory_loses_sessions_within_a_minute() {
             ensure!(after < MAX_REVOCATION_DELAY, "{service} ended after {after:?}");
         }
         let (status, output_text) = carla.api_request(&jar, "GET", "/session", "").await?;
-        ensure!(status == "401", "the pages: {status} {output_text}");
+        ensure!(status == "401", "web UI: {status} {output_text}");
         // The ticket is still valid, but the account is disabled.
         for service in CONNECTION_SERVICES.into_iter().chain([Service::Http]) {
             let again = session(&lab, &node, &ccache, service)?;
