@@ -125,7 +125,7 @@ test("a failed sign-on leads to its cause in the guide", async () => {
   await signOn(stranger.page, URL, "nobody-here", "whatever it is 1");
   await stranger.page.getByRole("alert").waitFor();
   await finish(stranger);
-  const tab = await administrator("/failures", "Failed sign-ons");
+  const tab = await administrator("/failures", "Failed sign-ins");
   const { page } = tab;
   await page.getByRole("button", { name: /nobody-here/ }).click();
   await shot(page, "failure");
