@@ -97,7 +97,7 @@ export function Items({ home }: { home: Home }) {
             {rows.length > 0 && (
               <Listing<Item> label={t("Deleted items")} rows={rows} rowKey={({ id }) => id} choice={{ name: nameOf, isChosen: ({ id }) => ticked.has(id), choose }}
                 columns={[
-                  { title: t("Type"), cell: (item) => <Lines main={nameOf(item)} note={item.sender || kindOf(item.folder)} /> },
+                  { title: t("Item"), cell: (item) => <Lines main={nameOf(item)} note={item.sender || kindOf(item.folder)} /> },
                   { title: t("Folder"), cell: (item) => <Lines main={placeOf(item.folder)} /> },
                   { title: t("Deleted"), cell: (item) => <Lines main={moment(item.deleted)} note={who(item.deleted_by)} /> },
                 ]} />

@@ -44,7 +44,7 @@ export function Trail({ home }: { home: Home }) {
             {rows.length > 0 && (
               <Listing label={t("Mailbox audit log")} rows={rows.map((line, key) => ({ ...line, key }))} rowKey={({ key }) => key}
                 columns={[
-                  { title: t("Type"), cell: (line) => <What line={line} /> },
+                  { title: t("Item"), cell: (line) => <What line={line} /> },
                   { title: t("Operation"), cell: (line) => <Lines main={deed(line)} note={moment(line.at)} /> },
                   { title: t("User"), cell: (line) => <Lines main={who(line.who)} note={[line.protocol, line.program, line.address].filter(Boolean).join(", ")} /> },
                 ]} />
