@@ -86,7 +86,7 @@ test("a contact gets a photo and a group, and the group gets a message", async (
   await assertAccessibleInBoth(page);
   await onPhone("contacts");
   await page.goBack();
-  await button("Email all guests").click();
+  await button("Email everyone").click();
   const editor = page.getByRole("dialog", { name: "New message" });
   for (const name of ["Carla Weiß", "Bob Example"]) await editor.getByText(name).first().waitFor();
   await editor.getByRole("button", { name: /^Discard/ }).click();

@@ -56,7 +56,7 @@ export default function Details({ shown, zone, actions, onEdit, onCopy, onClose 
         )}
         <Failure error={action.error} />
         <Group gap="xs" justify="flex-end">
-          {others.length > 0 && <Button size="xs" variant="default" onClick={write}>{t("Email all guests")}</Button>}
+          {others.length > 0 && <Button size="xs" variant="default" onClick={write}>{t("Email everyone")}</Button>}
           {onCopy && !shown.isHidden && <Button size="xs" variant="default" onClick={onCopy}>{t("Duplicate")}</Button>}
           {shown.mayMove && (
             <Menu withInitialFocusPlaceholder={false}>

@@ -40,7 +40,7 @@ export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props)
           <h2 id="con-name" tabIndex={-1}><bdi>{nameOfCard(card)}</bdi></h2>
           {position && <Text c="dimmed" size="sm"><bdi>{position}</bdi></Text>}
           <Group gap="xs" mt="xs">
-            {recipients.some((one) => addressesOf(one).length > 0) && <Button size="xs" onClick={() => write(recipients)}>{card.kind === "group" ? t("Email all guests") : t("Write a message")}</Button>}
+            {recipients.some((one) => addressesOf(one).length > 0) && <Button size="xs" onClick={() => write(recipients)}>{card.kind === "group" ? t("Email everyone") : t("Write a message")}</Button>}
             {onEdit && <Button size="xs" variant="default" onClick={onEdit}>{t("Edit")}</Button>}
             {onRemove && <Button size="xs" variant="default" onClick={onRemove}>{t("Delete")}</Button>}
           </Group>
