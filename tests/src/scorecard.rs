@@ -94,13 +94,13 @@ impl Scorecard {
 
     /// Formats the results as Markdown tables.
     pub fn markdown(&self) -> String {
-        let mut text = String::from("| fault | injected |\n| --- | ---: |\n");
+        let mut text = String::from("| Fault | Injected |\n| --- | ---: |\n");
         for (fault, count) in &self.faults {
             let name = serde_json::to_string(fault).unwrap_or_default();
             let _ = writeln!(text, "| {} | {count} |", name.trim_matches('"').replace('_', " "));
         }
         let _ = writeln!(text, "| **all** | **{}** |", self.total());
-        text += "\n| figure | value |\n| --- | ---: |\n";
+        text += "\n| Metric | Value |\n| --- | ---: |\n";
         let percent =
             |part: u64| format!("{:.2} %", 100.0 * part as f64 / self.operations.max(1) as f64);
         let rows = [
@@ -111,55 +111,46 @@ impl Scorecard {
             ("operations", self.operations.to_string()),
             ("messages acknowledged", self.acknowledged.to_string()),
             ("acknowledged messages lost", self.count(ViolationKind::Lost).to_string()),
-            ("messages doubled", self.count(ViolationKind::Duplicated).to_string()),
+            ("messages duplicated", self.count(ViolationKind::Duplicated).to_string()),
+            ("phantom or corrupted messages", self.count(ViolationKind::Phantom).to_string()),
             (
-                "messages that nobody sent, or not as sent",
-                self.count(ViolationKind::Phantom).to_string(),
-            ),
-            (
-                "without a known outcome; of these delivered",
+                "messages with unknown outcome; of which delivered",
                 format!("{}; {}", self.unknown.0, self.unknown.1),
             ),
             (
-                "refused for now; of these delivered nevertheless",
+                "messages deferred; of which delivered anyway",
                 format!("{}; {}", self.refused.0, self.refused.1),
             ),
             (
-                "events with a guest acknowledged; events lost, or not with one invitation",
+                "events acknowledged; events lost or without exactly one invitation",
                 format!("{}; {}", self.meetings, self.count(ViolationKind::Meeting)),
             ),
             (
-                "UIDs reused or going back, UIDVALIDITY changed",
+                "UID reuse, UID regressions and UIDVALIDITY changes",
                 self.count(ViolationKind::Uid).to_string(),
             ),
+            ("stale reads", self.count(ViolationKind::Stale).to_string()),
             (
-                "reads that missed something acknowledged",
-                self.count(ViolationKind::Stale).to_string(),
-            ),
-            (
-                "expunged messages that came back",
+                "expunged messages that reappeared",
                 self.count(ViolationKind::Resurrected).to_string(),
             ),
             (
                 "registers; operations on them",
                 format!("{}; {}", self.registers.1, self.registers.0),
             ),
+            ("non-linearisable registers", self.count(ViolationKind::Linearizability).to_string()),
             (
-                "registers without a linear order",
-                self.count(ViolationKind::Linearizability).to_string(),
-            ),
-            (
-                "settings that went back on a node",
+                "settings that reverted on a node",
                 self.count(ViolationKind::Monotonicity).to_string(),
             ),
             (
-                "longest time without an accepted message, by round: p50, p99, max",
+                "longest gap in accepted mail per round: p50, p99, max",
                 format_percentiles(&self.gaps),
             ),
-            ("whole again after a round: p50, p99, max", format_percentiles(&self.healing)),
+            ("recovery time after a round: p50, p99, max", format_percentiles(&self.healing)),
             ("operations with a temporary error", percent(self.errors.0)),
             ("operations with a permanent error", percent(self.errors.1)),
-            ("operations without an answer", percent(self.errors.2)),
+            ("operations without a response", percent(self.errors.2)),
         ];
         for (name, value) in rows {
             let _ = writeln!(text, "| {name} | {value} |");
