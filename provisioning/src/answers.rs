@@ -406,14 +406,14 @@ fn is_valid_link(text: &str) -> bool {
     port.parse::<u16>().is_ok_and(|port| port > 0) && (address || is_valid_host(host))
 }
 
-/// Returns a well-formed invitation code that no cluster has issued.
+/// Returns a well-formed invite code that no cluster has issued.
 #[cfg(test)]
 pub(crate) fn example_code() -> String {
     let addresses = vec!["192.0.2.1:4041".to_owned()];
     posthouse_cluster::join::InviteCode::new(addresses, &[7; 32], [8; 16], [9; 16]).to_string()
 }
 
-/// Parses an invitation code without contacting the cluster, and returns the addresses in it.
+/// Parses an invite code without contacting the cluster, and returns the addresses in it.
 pub fn parse_invite_code(code: &str) -> Result<Vec<String>, String> {
     code.parse::<InviteCode>().map(|code| code.addresses).map_err(|error| error.to_string())
 }

@@ -5,7 +5,7 @@ use posthouse_cluster::env::BoxFuture;
 
 use crate::{Answers, ApplyError, InvalidAnswer};
 
-/// Adds this node to the cluster that issued an invitation code.
+/// Adds this node to the cluster that issued an invite code.
 pub trait ClusterJoiner: Send + Sync + 'static {
     /// Sends a join request to the addresses in the code. An empty `site` selects the site of the
     /// responding node. `links` are the addresses (`host:port`) at which other nodes reach this

@@ -3,7 +3,7 @@
 //!
 //! Three front ends fill in the same [`Answers`] and run the same steps: an answers file
 //! ([`Answers::from_toml`]), the terminal ([`terminal`]) and the web UI ([`web`]). Setup is atomic,
-//! because a single replicated command creates the domain. With an invitation code, the node joins
+//! because a single replicated command creates the domain. With an invite code, the node joins
 //! an existing cluster instead ([`join`]). With a backup, it becomes the first node of the restored
 //! domain ([`posthouse_backup::file`]).
 #![forbid(unsafe_code)]

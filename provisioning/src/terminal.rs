@@ -161,7 +161,7 @@ fn prompt_links(console: &mut dyn Console) -> Result<Vec<String>, SetupAbortedEr
     loop {
         let text = "Addresses (host:port) at which other nodes reach this node (empty: automatic)";
         let links = split_list(&prompt_with_default(console, text, "")?);
-        // The addresses are validated as part of a join with a placeholder invitation code. That
+        // The addresses are validated as part of a join with a placeholder invite code. That
         // code is invalid, so only the errors in the addresses are examined.
         let probe =
             Answers { join: Some(Password::default()), links: links.clone(), ..Answers::default() };

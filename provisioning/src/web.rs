@@ -345,7 +345,7 @@ fn directory_error(cause: &DirectoryJoinError) -> SetupApiError {
     refusal
 }
 
-/// Validates an invitation code without contacting the cluster.
+/// Validates an invite code without contacting the cluster.
 async fn check_join_code(
     State(setup): SetupState,
     headers: HeaderMap,

@@ -29,7 +29,7 @@ test("a fresh node joins by the code of an invitation", async () => {
   await page.getByRole("radio", { name: "Join an existing cluster" }).check();
   await next(page);
   await step(page, "Invitation");
-  await page.getByRole("textbox", { name: "Invitation code" }).fill(need("POSTHOUSE_INVITATION"));
+  await page.getByRole("textbox", { name: "Invite code" }).fill(need("POSTHOUSE_INVITATION"));
   await page.getByText(/This node will connect to/).waitFor();
   await page.getByLabel("Host name of this node").fill("second.example.test");
   await page.getByLabel("Addresses of this node").fill(need("POSTHOUSE_LINK"));

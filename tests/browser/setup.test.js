@@ -51,12 +51,12 @@ async function joinDoor(page) {
   await next(page);
   await step(page, "Invitation");
   await next(page);
-  await page.getByText("Enter the invitation code.").waitFor();
-  const code = page.getByRole("textbox", { name: "Invitation code" });
+  await page.getByText("Enter the invite code.").waitFor();
+  const code = page.getByRole("textbox", { name: "Invite code" });
   await code.fill(ALTERED_CODE);
   await page.getByText(/check group 2/i).waitFor();
   await next(page);
-  await page.getByText("The invitation code has not been verified").waitFor();
+  await page.getByText("The invite code has not been verified").waitFor();
   await code.fill(CODE_OF_NOBODY.toLowerCase());
   await page.getByText("This node will connect to 127.0.0.1:1.").waitFor();
   await page.getByLabel("Host name of this node").fill("second");

@@ -254,7 +254,7 @@ impl JoinRequest {
     }
 }
 
-/// The addresses that an invitation code contains.
+/// The addresses that an invite code contains.
 #[derive(Debug, Serialize)]
 pub(super) struct InviteCodeResponse {
     pub(super) addresses: Vec<String>,

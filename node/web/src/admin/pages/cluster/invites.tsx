@@ -51,7 +51,7 @@ export function InviteDialog({ close }: { close: () => void }) {
       ) : (
         <form onSubmit={submit}>
           <Stack>
-            <Text>An invitation code allows one new node to join this cluster. Keep the code secret: it gives the same access to your data as a server’s disk.</Text>
+            <Text>An invite code allows one new node to join this cluster. Keep the code secret: it gives the same access to your data as a server’s disk.</Text>
             <TextInput label="Host name of the new node" description="If you enter a host name, only a node with that name can use the code." placeholder="Any" value={host}
               onChange={(e) => setHost(e.currentTarget.value)} error={fieldError(make.error, "host")} autoCapitalize="none" spellCheck={false} />
             <Select label="Valid for" data={LIFETIMES} value={minutes} allowDeselect={false} onChange={(value) => setMinutes(value ?? "60")} />
@@ -155,7 +155,7 @@ export function Invites() {
             { title: "Created", cell: (one) => when(one.created) },
             { title: "Valid until", cell: (one) => when(one.expires) },
             { title: "", cell: (one) => rights.full && one.state === "open" ? (
-              <RemoveButton label="Revoke" what={one.host ? `the invitation for ${one.host}` : "the invitation"} consequence="The invitation code will no longer be accepted." onRemoved={() => undefined}
+              <RemoveButton label="Revoke" what={one.host ? `the invitation for ${one.host}` : "the invitation"} consequence="The invite code will no longer be accepted." onRemoved={() => undefined}
                 remove={() => api("delete", "/cluster/invites/{id}", { at: { id: one.id } })} />
             ) : null },
           ]} />

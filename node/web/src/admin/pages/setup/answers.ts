@@ -108,8 +108,8 @@ export const missing = {
     return answers.passphrase === "" ? "Enter the backup passphrase." : "";
   },
   join(answers: Answers): string {
-    if (answers.code.trim() === "") return "Enter the invitation code.";
-    if (answers.known?.code !== answers.code.trim()) return "The invitation code has not been verified. Check the message below the code.";
+    if (answers.code.trim() === "") return "Enter the invite code.";
+    if (answers.known?.code !== answers.code.trim()) return "The invite code has not been verified. Check the message below the code.";
     if (!NAME.test(answers.host.trim())) return "The host name must be fully qualified, such as mail.example.com.";
     const wrong = lines(answers.links).find((link) => !LINK.test(link));
     return wrong ? `“${wrong}” is not an address with a port, such as 10.1.0.2:4041.` : "";

@@ -30,7 +30,7 @@ export function JoinStep({ answers, set, error }: StepProps) {
   return (
     <>
       <Text>To create a code, click “Invite a node” under System › Cluster on an existing node, or run <code>posthouse cluster invite</code> there. Each code can be used once.</Text>
-      <Textarea label="Invitation code" value={answers.code} required autosize minRows={2} onChange={(e) => set({ ...answers, code: e.currentTarget.value })}
+      <Textarea label="Invite code" value={answers.code} required autosize minRows={2} onChange={(e) => set({ ...answers, code: e.currentTarget.value })}
         error={(code === typed && check.error?.message) || fieldError(error, "join")} description={right ? undefined : "Case and spaces are ignored."}
         autoCapitalize="characters" autoComplete="off" spellCheck={false} classNames={{ input: "code" }} />
       {right && <Text size="sm" c="green" role="status">The code is complete. This node will connect to {answers.known?.addresses.join(", ")}.</Text>}

@@ -15,7 +15,7 @@ export function ChoiceStep({ answers, set }: StepProps) {
       aria-label="Setup type">
       <Stack>
         <Radio value="new_domain" label="New installation" description="Create a mail domain and its first administrator." />
-        <Radio value="join" label="Join an existing cluster" description="Use an invitation code created on a running node." />
+        <Radio value="join" label="Join an existing cluster" description="Use an invite code created on a running node." />
         <Radio value="restore" label="Restore from a backup" description="Recover an installation after all its nodes were lost." />
       </Stack>
     </Radio.Group>
