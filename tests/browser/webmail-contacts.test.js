@@ -57,12 +57,12 @@ test("a contact gets a photo and a group, and the group gets a message", async (
   await button("Add a postal address").click();
   const fields = {
     "First name": "Carla", "Last name": "Weiß", Company: "Paper Ltd", "Job title": "Buyer", "Email address 1": "carla@example.org", "Email address 2": "carla",
-    "Phone 1": "+49 30 1234", Street: "Hauptstr. 1", Postcode: "10115", Town: "Berlin", Notes: "Met at the fair in May",
+    "Phone 1": "+49 30 1234", Street: "Hauptstr. 1", Postcode: "10115", City: "Berlin", Notes: "Met at the fair in May",
   };
   for (const [name, value] of Object.entries(fields)) await dialog.getByRole("textbox", { name, exact: true }).fill(value);
   await dialog.getByLabel("Birthday").fill("1980-05-17");
   await button("Save").click();
-  await dialog.getByRole("alert").getByText(/“carla” is no mail address/).waitFor();
+  await dialog.getByRole("alert").getByText(/“carla” is not a valid email address/).waitFor();
   await assertAccessible(page);
   await shot(page, "webmail-contacts-editor");
   await dialog.getByRole("textbox", { name: "Email address 2" }).fill("cw@example.net");
@@ -147,7 +147,7 @@ test("tasks are added, ranked, ticked and deleted, and each of these is undone",
   await page.getByLabel("New task").waitFor();
   await page.keyboard.press("n");
   for (const title of ["Order paper", "Book the train", HOSTILE]) await page.keyboard.type(`${title}\n`);
-  await page.getByLabel("Due").fill("2020-01-31");
+  await page.getByLabel("Due", { exact: true }).fill("2020-01-31");
   await page.getByLabel("New task").fill("Send the figures");
   await page.getByLabel("New task").press("Enter");
   await becomes(() => titles("Overdue"), ["Send the figures"]);

@@ -139,7 +139,7 @@ step("both are signed on without typing", async () => {
     await who.check();
   }
   picture = await dave.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
-  await undoTime(alice, "N");
+  await undoTime(alice, "O");
   await alice.check();
   await shot(alice.page, "webmail-settings");
 });

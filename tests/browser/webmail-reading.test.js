@@ -427,6 +427,6 @@ test("emptying the trash spares what was moved meanwhile", async () => {
   });
   await anna.button("Empty").click();
   await dialog().getByRole("button", { name: "Empty" }).click();
-  await anna.notice("1 message was moved meanwhile").waitFor();
+  await anna.notice("1 message had been moved and was not deleted").waitFor();
   assert.deepEqual(await Promise.all([early, late, lost].map(async (id) => (await anna.email(id))?.mailboxIds)), [inbox, inbox, undefined]);
 });

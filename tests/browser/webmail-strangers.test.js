@@ -159,7 +159,7 @@ test("senders are doubted, Junk says why, and pictures of other servers wait for
   await assertAccessible(page);
   await shot(page, "webmail-junk");
   await read({ subject: "A favour", name: "Bob Example", more: ["X-Posthouse-Rating: pass, 3.0; named-like-colleague 3.0"] });
-  await anna.shown.getByText("has the name of a colleague, but writes from outside, as carla@paper.example").waitFor();
+  await anna.shown.getByText("uses the name of a colleague, but the message comes from the external address carla@paper.example").waitFor();
 
   const pictured = { subject: "Pictures", html: `<p>See</p><img src="${there}/seen.png" width="40" height="40">` };
   const proven = { ...pictured, more: ["X-Posthouse-Proven: paper.example"] };
