@@ -77,8 +77,7 @@ impl Mta {
         })?;
         if !self.auth.is_allowed(account.id, &LoginOrigin::new(Service::Submission, client)) {
             tracing::info!(target: "security", user = ?account.name, from = %client, "submission denied by an access rule");
-            let reason =
-                "a rule of your administrator does not let you send mail from this network";
+            let reason = "an access rule does not allow you to send mail from this network";
             return Err(SubmissionError::Forbidden(reason.to_owned()));
         }
         // A locked account may not schedule a message. The message would be cancelled at its

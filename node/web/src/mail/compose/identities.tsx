@@ -44,7 +44,7 @@ export default function IdentitiesPage() {
               {!edited.includes(one.id) && (
                 <Group gap="xs">
                   {one.mayDelete && <Button variant="default" size="xs" aria-label={t("Remove {name}", { name: written(one) })} onClick={() => void remove(one.id)}>{t("Remove")}</Button>}
-                  <Button variant="default" size="xs" aria-label={t("Edit {name}", { name: written(one) })} onClick={() => edit(one.id)}>{t("Change")}</Button>
+                  <Button variant="default" size="xs" aria-label={t("Edit {name}", { name: written(one) })} onClick={() => edit(one.id)}>{t("Edit")}</Button>
                 </Group>
               )}
             </Group>
