@@ -422,7 +422,7 @@ fn files_with(folder: &Path, needle: &str) -> Vec<PathBuf> {
 /// Attacks A36 and A48.
 #[test]
 fn canary_secrets_appear_in_no_file_log_or_response() {
-    const LOGIN_CANARY: &str = "canary-Sign-On-9982";
+    const LOGIN_CANARY: &str = "canary-Login-Secret-9982";
     let options = NodeOptions {
         environment: vec![("POSTHOUSE_LOG".into(), "trace,ldap3_proto=trace,ldap3=trace".into())],
         ..NodeOptions::default()
@@ -572,7 +572,7 @@ fn failed_fsync_is_never_treated_as_durable() {
 #[test]
 fn client_supplied_names_cannot_forge_log_lines() {
     let node = TestNode::start().unwrap();
-    let forged = "x\r\n2026-01-01T00:00:00Z  INFO security: signed on name=admin\x1b[2K";
+    let forged = "x\r\n2026-01-01T00:00:00Z  INFO security: login succeeded name=admin\x1b[2K";
     let form = json!({"name": forged, "password": "wrong"});
     http(&node, "POST", "/api/v1/session", "", &form);
     let mut smtp = Smtp::connect(node.port("smtp")).unwrap();

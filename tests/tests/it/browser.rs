@@ -440,7 +440,7 @@ fn web_ui_runs_a_migration() -> Result<()> {
     let mut command = scenarios("moving.test.js");
     command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
     command.env("POSTHOUSE_OLD_PORT", old.port("imaps").port().to_string());
-    run(command.env("POSTHOUSE_OLD_FILES", files), "moving here")?;
+    run(command.env("POSTHOUSE_OLD_FILES", files), "the migration")?;
     let mut imap = Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
     let migrated = imap.message_ids("INBOX")?;
     ensure!(migrated.len() == 2, "{migrated:?}");

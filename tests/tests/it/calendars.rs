@@ -243,7 +243,7 @@ fn invitations_reach_attendees_and_rooms_reply() {
     let query = format!(
         "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:x\r\nDTSTAMP:20260101T000000Z\r\n\
          DTSTART:{date}T000000Z\r\nDTEND:{next}T000000Z\r\nORGANIZER:mailto:chen@example.test\r\n\
-         ATTENDEE:mailto:anna@example.test\r\nATTENDEE:mailto:stranger@far.test\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
+         ATTENDEE:mailto:anna@example.test\r\nATTENDEE:mailto:external@far.test\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
     );
     let outbox = format!("/dav/cal/{}/outbox/", chen.id);
     let times = chen.send("POST", &outbox, &["Content-Type: text/calendar"], &query).unwrap();

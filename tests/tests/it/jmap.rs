@@ -28,7 +28,7 @@ async fn login(node: &TestNode, user: &str) -> Result<Client> {
         Client::new().credentials(credentials).accept_invalid_certs(true).timeout(TIMEOUT)
     };
     // A new cluster needs a moment to agree on its level and create the mailboxes.
-    wait_for("signing on", async || {
+    wait_for("the login", async || {
         let client = builder().connect(&url).await.inspect_err(|error| println!("{error}")).ok()?;
         folder(&client, Role::Inbox)
             .await

@@ -121,7 +121,7 @@ async fn check_full_disk_and_outage(
     // A server restart between two calls is invisible to the caller.
     server.stop().await;
     server.start(location).await;
-    storage.put("kept/file", "anew".into()).await.unwrap();
+    storage.put("kept/file", "rewritten".into()).await.unwrap();
 }
 
 /// Checks the reading of files that another mail server left on the disk.
@@ -208,7 +208,7 @@ fn smb_backend_works_with_samba() {
             StorageErrorKind::Unavailable
         );
         let readable = with_field(&share, "share", json!("readable")).open(SECRET).unwrap();
-        assert_eq!(readable.read("kept/file", 100).await.unwrap(), "anew");
+        assert_eq!(readable.read("kept/file", 100).await.unwrap(), "rewritten");
         assert_eq!(
             error_kind(readable.put("kept/file", "x".into()).await),
             StorageErrorKind::AccessDenied
