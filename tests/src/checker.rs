@@ -201,7 +201,7 @@ fn check_messages(
                 report.refused.1 += u64::from(!uids.is_empty());
             }
             OpOutcome::Permanent(text) if !uids.is_empty() => {
-                let text = format!("{id} was refused for good ({text}) and is there");
+                let text = format!("{id} was rejected permanently ({text}) but is present");
                 report.add_violation(ViolationKind::Phantom, text);
             }
             _ => {}

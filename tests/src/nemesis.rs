@@ -317,7 +317,7 @@ impl Nemesis<'_> {
             }
         }
         self.heal_links()?;
-        Ok("links cut and mended one by one".to_owned())
+        Ok("links cut and restored one by one".to_owned())
     }
 
     fn reset(&mut self, node: usize) -> Result<String> {
@@ -347,7 +347,7 @@ impl Nemesis<'_> {
             self.ensure_killed(node)?;
             self.start(node)?;
             self.sleep_between(100, 400);
-            text += ", which had to be started anew";
+            text += ", which had to be restarted";
         }
         Ok(text)
     }

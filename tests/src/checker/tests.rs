@@ -327,7 +327,7 @@ fn registers_are_checked_for_linearizability_and_monotonicity() {
             (false, false),
         ),
         (
-            "replaced, known, and started anew",
+            "replaced, known, and restarted",
             vec![
                 done(1, 1, 2, 5),
                 done(1, 3, 4, 6),

@@ -124,7 +124,7 @@ fn loopback_connections_are_attributed_by_process() {
     let pids = NodePids::default();
     let (proxy, address) = start_proxied_echo(ConnectionSource::Process(pids.clone()));
     proxy.set_both(0, 1, LinkConditions::BLACKHOLE);
-    round_trip(&mut connect(address, LONG_TIMEOUT)).expect("a stranger's link is good");
+    round_trip(&mut connect(address, LONG_TIMEOUT)).expect("the link of an unrelated client works");
     pids.set(0, std::process::id());
     assert!(
         round_trip(&mut connect(address, SHORT_TIMEOUT)).is_err(),

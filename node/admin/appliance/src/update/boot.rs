@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn trial_release_is_confirmed_or_rolled_back_on_uefi_and_bios() {
         for uefi in [true, false] {
-            for good in [true, false] {
+            for is_healthy in [true, false] {
                 let (folder, boot) = boot_partition(uefi);
                 assert_eq!(boot.on_trial("1.0.0"), Some(false));
                 install_trial_release(folder.path(), &boot);
@@ -302,7 +302,7 @@ mod tests {
                 let attempts_left: Vec<_> =
                     boot.releases().into_iter().map(|one| one.attempts_left).collect();
                 assert_eq!(attempts_left, [Some(MAX_BOOT_ATTEMPTS), None], "uefi {uefi}");
-                if good {
+                if is_healthy {
                     boot.confirm("1.1.0").unwrap();
                 } else {
                     boot.roll_back("1.1.0", "1.0.0").unwrap();
@@ -318,8 +318,8 @@ mod tests {
                             .unwrap()
                             .attempts_left
                     };
-                    assert_eq!(left(if good { "1.1.0" } else { "1.0.0" }), None);
-                    assert_eq!(left("1.1.0"), if good { None } else { Some(0) });
+                    assert_eq!(left(if is_healthy { "1.1.0" } else { "1.0.0" }), None);
+                    assert_eq!(left("1.1.0"), if is_healthy { None } else { Some(0) });
                 }
                 assert!(!boot.environment().contains_key("next"));
             }

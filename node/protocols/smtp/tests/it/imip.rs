@@ -120,7 +120,7 @@ async fn only_internal_or_authenticated_known_senders_update_calendars() {
     let by_pal = "ORGANIZER;SENT-BY=\"mailto:pal@good.test\":mailto:boss";
     for (uid, from, organizer, is_stored) in [
         ("known", "pal@good.test", "ORGANIZER:mailto:pal@good.test".to_owned(), true),
-        ("stranger", "new@good.test", "ORGANIZER:mailto:new@good.test".to_owned(), false),
+        ("unknown", "new@good.test", "ORGANIZER:mailto:new@good.test".to_owned(), false),
         ("unproven", "pal@plain.test", "ORGANIZER:mailto:pal@plain.test".to_owned(), false),
         ("junk", "pal@shop.test", "ORGANIZER:mailto:pal@shop.test".to_owned(), false),
         ("assistant", "pal@good.test", format!("{by_pal}@good.test"), true),

@@ -238,7 +238,7 @@ async fn null_sender_gets_no_dsn() {
     let reply = client.mail("", &["out@example.test"], MESSAGE).await; // The recipient is an alias for an address at partner.test.
     assert!(reply.starts_with("250"), "{reply}");
     site.wait_for_spool(<[_]>::is_empty).await;
-    let reply = client.mail("stranger@null.test", &["out@example.test"], MESSAGE).await;
+    let reply = client.mail("sender@null.test", &["out@example.test"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
     site.wait_for_spool(<[_]>::is_empty).await;
     for name in ["anna", "ben"] {
