@@ -59,7 +59,7 @@ mod tests {
         tasks.spawn_interruptible(std::future::pending());
         tasks.spawn_fallible("https", async { Err(std::io::Error::other("no socket")) });
         let error = tasks.join_next().await.unwrap().unwrap_err();
-        assert_eq!(format!("{error:#}"), "https ended: no socket");
+        assert_eq!(format!("{error:#}"), "https exited: no socket");
         tasks.stop.cancel();
         tasks.join_next().await.unwrap().unwrap();
         assert!(tasks.join_next().await.is_none());

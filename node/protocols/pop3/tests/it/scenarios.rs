@@ -92,7 +92,7 @@ async fn stls_and_sasl_work_with_and_without_initial_response() {
     );
     assert_eq!(c.command(&STANDARD.encode("wrong")).await, "-ERR [AUTH] authentication failed");
     assert!(c.command("AUTH PLAIN =").await.starts_with("-ERR"));
-    assert!(c.command("AUTH PLAIN !!").await.starts_with("-ERR no base64"));
+    assert!(c.command("AUTH PLAIN !!").await.starts_with("-ERR invalid base64"));
     // The fifth failed login closes the connection.
     assert!(c.command("AUTH X-UNKNOWN").await.starts_with("-ERR"));
     assert_eq!(c.read_to_end().await, "");

@@ -115,7 +115,11 @@ async fn spoofing_is_rejected_bulk_mail_arrives_and_spam_is_explained() {
     site.dns.text("_dmarc.example.test", "v=DMARC1; p=reject");
     let send = async |from: &str, text: &str| site.transfer().await.mail(from, TO, text).await;
     let reply = send("ben@example.test", &mail("Ben <ben@example.test>", "Subject: pay\r\n")).await;
-    assert!(reply.starts_with("550") && reply.contains("nor signed: example.test"), "{reply}");
+    assert!(
+        reply.starts_with("550")
+            && reply.contains("DMARC policy of the sender domain: example.test"),
+        "{reply}"
+    );
 
     let keys = DkimKeys::generate("s").unwrap();
     for record in keys.records().unwrap() {
