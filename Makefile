@@ -27,13 +27,13 @@ node/web/dist/index.html: $(shell find node/web/src node/web/public node/web/*.h
 	@echo "Building the front end"
 	cd node/web && $(NPM) ci --no-audit --no-fund && $(NPM) run build
 
-build: packages web ## Build the program
+build: packages web ## Build the server
 	@tests/tools/build-server >/dev/null
 
 run: build ## Build, start a node on loopback ports, set it up, show that it works, print what to open
 	@tests/tools/run $(POSTHOUSE) "$(DATA)"
 
-setup: build ## Start a node without settings, to see the wizard
+setup: build ## Start an unconfigured node to try the setup wizard
 	@dir=$$(mktemp -d); echo "A node without settings, in $$dir"; $(POSTHOUSE) run --data "$$dir" --listen loopback
 
 test: packages web ## Tests of all crates, a directory login, mail clients, a three-node cluster, a browser
@@ -50,7 +50,7 @@ bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, slap
 	@tests/tools/bench
 	@tests/tools/bench-cluster
 
-faults: test-packages web ## Break a cluster of real nodes 1,000 times and judge what clients saw (FAULTS, FAULTS_SEED)
+faults: test-packages web ## Break a cluster of real nodes 1,000 times and verify what clients saw (FAULTS, FAULTS_SEED)
 	@tests/tools/faults
 
 sim: packages ## Simulated clusters with new seeds (POSTHOUSE_SIM_MINUTES=5)
@@ -76,7 +76,7 @@ image-test: export IMAGE_DEBUG := 1
 image-test: image test-packages ## Boot the appliance in virtual machines: wizard, updates, power cuts, clusters (SCENARIOS="short updates")
 	@tests/tools/image-test $(SCENARIOS)
 
-docs: ## The administrator's guide as HTML, in the cache folder
+docs: ## The manual as HTML, in the cache folder
 	@tests/tools/docs
 
 clean: ## Remove what was built, and the data folder of `make run`
