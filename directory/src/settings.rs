@@ -565,7 +565,7 @@ settings! {
     CLUSTER_MOVES = "cluster.moves_at_once" alias "cluster.concurrent_moves", integer(1, 64), "2", since 2;
     /// Minutes after which an invitation to join the cluster expires.
     CLUSTER_INVITE_MINUTES = "cluster.invite_minutes", integer(1, 10_080), "60", since 2;
-    /// Whether a node that joins with an invitation code must wait for an administrator's approval.
+    /// Whether a node that joins with an invite code must wait for an administrator's approval.
     CLUSTER_CONFIRM_JOINS = "cluster.confirm_joins", SettingType::Bool, "false", since 6;
     /// Destination port for SMTP connections to next hops. Change it from 25 only for tests.
     SMTP_REMOTE_PORT = "smtp.remote_port", integer(1, 65_535), "25";

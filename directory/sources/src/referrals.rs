@@ -109,12 +109,12 @@ mod tests {
             referrals.record(&[url.to_owned(), "ldap://another".to_owned()]);
         }
         let want = [
-            "part of the directory is on od3.example.test: add a directory connection for it to \
-             map its users",
             "child.ad.example.test is a separate directory domain: add a directory connection \
              for it to map its users",
             "ou=Köln,dc=example,dc=test is on od2.example.test:389: add a directory connection \
              for it to map its users",
+            "part of the directory is on od3.example.test: add a directory connection for it to \
+             map its users",
         ];
         assert_eq!(referrals.warnings(), want);
     }
