@@ -408,7 +408,7 @@ async fn pst_import_is_deterministic_and_cleans_up() {
         ])
     );
     assert!(
-        first.0[0].0 == "Dates Calendar" && first.2.contains("3 items of \"Tasks\""),
+        first.0[0].0 == "Dates Calendar" && first.2.contains("3 items in \"Tasks\""),
         "{first:?}"
     );
     assert_eq!(fs::read_dir(disk.0.path().join("scratch")).unwrap().count(), 0);

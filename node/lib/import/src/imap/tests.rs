@@ -195,7 +195,7 @@ C: LOGOUT
     let second = imap.fetch(&inbox, &next, &[]).await.unwrap();
     assert_eq!((&second[0], &second[4]), (&body("early"), &FetchResult::Gone));
     for (fetched, part) in
-        second[1..4].iter().zip(["nothing", "It could not be converted", "Exchange"])
+        second[1..4].iter().zip(["no content", "It could not be converted", "Exchange"])
     {
         assert!(
             matches!(fetched, FetchResult::Unreadable(reason) if reason.contains(part)),
