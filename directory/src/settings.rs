@@ -341,7 +341,7 @@ settings! {
     /// Action for mail that fails DMARC when the sender's domain requests rejection or quarantine:
     /// `domain` follows the domain's policy, `junk` at most delivers the message to the Junk
     /// folder, and `nothing` only counts the failure.
-    FILTER_DMARC_POLICY = "filter.policy" alias "filter.dmarc", SettingType::Choice { of: &["domain", "junk", "empty"] }, "\"domain\"", since 9;
+    FILTER_DMARC_POLICY = "filter.policy" alias "filter.dmarc", SettingType::Choice { of: &["domain", "junk", "nothing"] }, "\"domain\"", since 9;
     /// Spam score at or above which external mail is delivered to the Junk folder. 0 disables this
     /// action.
     FILTER_JUNK_SCORE = "filter.junk_points" alias "filter.junk_score", integer(0, 100), "6", since 9;
