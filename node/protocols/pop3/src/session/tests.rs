@@ -284,7 +284,7 @@ fn maildrop_requires_login_and_login_requires_tls() {
         assert_eq!(test.command(line), "-ERR TLS required: use STLS first\r\n", "{line}");
     }
     assert!(matches!(test.next_action("STLS"), NextAction::StartTls));
-    assert_eq!(test.command("QUIT"), "+OK begin TLS\r\n+OK logging out\r\n");
+    assert_eq!(test.command("QUIT"), "+OK begin TLS negotiation now\r\n+OK logging out\r\n");
 }
 
 #[test]

@@ -179,7 +179,7 @@ async fn mail_is_deferred_while_the_relay_host_has_no_address() {
     let mut anna = site.authenticated("anna").await;
     anna.mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n").await;
     let says = |entries: &[posthouse_store::SpoolEntry]| {
-        format!("{entries:?}").contains("gone.test has no IP address")
+        format!("{entries:?}").contains("gone.test has no usable IP address")
     };
     site.wait_for_spool(says).await;
     assert!(site.inbox("anna").await.is_empty(), "it is not given up");
