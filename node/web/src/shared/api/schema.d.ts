@@ -331,6 +331,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/backup-destinations/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Tests a storage location from this node. Nothing is saved. */
+        post: operations["test_backup_destination"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/backup-plans": {
         parameters: {
             query?: never;
@@ -460,8 +477,29 @@ export interface paths {
         /**
          * Requests a restore test, which restores and verifies the newest restore point. The test has
          *     finished when the plan's `asked` field stops listing it.
+         * @deprecated
          */
         post: operations["rehearse_backup_plan"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/restore-tests": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Requests a restore test, which restores and verifies the newest restore point. The test has
+         *     finished when the plan's `asked` field stops listing it.
+         */
+        post: operations["run_restore_test"];
         delete?: never;
         options?: never;
         head?: never;
@@ -553,10 +591,16 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns the result of the last retention run. */
+        /**
+         * Returns the result of the last retention run.
+         * @deprecated
+         */
         get: operations["last_clean_out"];
         put?: never;
-        /** Starts a retention run within seconds, regardless of when the last one ran. */
+        /**
+         * Starts a retention run within seconds, regardless of when the last one ran.
+         * @deprecated
+         */
         post: operations["begin_clean_out"];
         delete?: never;
         options?: never;
@@ -590,10 +634,34 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user. */
+        /**
+         * Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user.
+         * @deprecated
+         */
         post: operations["trust_authority"];
-        /** Stops trusting a CA. */
+        /**
+         * Stops trusting a CA.
+         * @deprecated
+         */
         delete: operations["distrust_authority"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/client-certificates/cas": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Trusts a CA to issue client certificates. Anyone who controls the CA can sign in as any user. */
+        post: operations["trust_client_ca"];
+        /** Stops trusting a CA. */
+        delete: operations["distrust_client_ca"];
         options?: never;
         head?: never;
         patch?: never;
@@ -823,7 +891,7 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/directories/look": {
+    "/directories/discover": {
         parameters: {
             query?: never;
             header?: never;
@@ -833,6 +901,26 @@ export interface paths {
         get?: never;
         put?: never;
         /** Discovers a directory and checks its controllers, clock and certificate. No password is sent. */
+        post: operations["discover_directory"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/directories/look": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Discovers a directory and checks its controllers, clock and certificate. No password is sent.
+         * @deprecated
+         */
         post: operations["look_at_directory"];
         delete?: never;
         options?: never;
@@ -1000,11 +1088,13 @@ export interface paths {
         /**
          * Returns the server that receives mail for a domain's recipients who are not local (split-domain
          *     routing).
+         * @deprecated
          */
         get: operations["get_elsewhere"];
         /**
          * Sets the server that receives mail for a domain's recipients who are not local, for a migration
          *     or for a backup MX.
+         * @deprecated
          */
         put: operations["set_elsewhere"];
         post?: never;
@@ -1042,9 +1132,15 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns the retention policy of a domain. */
+        /**
+         * Returns the retention policy of a domain.
+         * @deprecated
+         */
         get: operations["get_domain_keeping"];
-        /** Sets the retention policy of a domain. */
+        /**
+         * Sets the retention policy of a domain.
+         * @deprecated
+         */
         put: operations["put_domain_keeping"];
         post?: never;
         delete?: never;
@@ -1130,6 +1226,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/domains/{id}/retention": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the retention policy of a domain. */
+        get: operations["get_domain_retention"];
+        /** Sets the retention policy of a domain. */
+        put: operations["put_domain_retention"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/domains/{id}/script": {
         parameters: {
             query?: never;
@@ -1160,6 +1274,83 @@ export interface paths {
         /** Sets the allow and block lists of a domain. */
         put: operations["put_domain_senders"];
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/domains/{id}/split-domain": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the server that receives mail for a domain's recipients who are not local (split-domain
+         *     routing).
+         */
+        get: operations["get_split_domain_host"];
+        /**
+         * Sets the server that receives mail for a domain's recipients who are not local, for a migration
+         *     or for a backup MX.
+         */
+        put: operations["set_split_domain_host"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/etrn": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the servers that are polled with ETRN. */
+        get: operations["list_etrn_servers"];
+        put?: never;
+        /** Adds a server to poll regularly with ETRN. */
+        post: operations["create_etrn_server"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/etrn/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Updates an ETRN server and its schedule. */
+        put: operations["update_etrn_server"];
+        post?: never;
+        /** Removes an ETRN server. */
+        delete: operations["remove_etrn_server"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/etrn/{id}/poll": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Polls an ETRN server now and returns the SMTP transcript. */
+        post: operations["poll_etrn_server"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1247,9 +1438,15 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns the default retention policy for all domains. */
+        /**
+         * Returns the default retention policy for all domains.
+         * @deprecated
+         */
         get: operations["get_keeping"];
-        /** Sets the default retention policy for all domains. */
+        /**
+         * Sets the default retention policy for all domains.
+         * @deprecated
+         */
         put: operations["put_keeping"];
         post?: never;
         delete?: never;
@@ -1265,7 +1462,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the retained mailboxes of removed users, 200 per page. */
+        /**
+         * Lists the retained mailboxes of removed users, 200 per page.
+         * @deprecated
+         */
         get: operations["list_kept"];
         put?: never;
         post?: never;
@@ -1282,13 +1482,17 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns a retained mailbox. */
+        /**
+         * Returns a retained mailbox.
+         * @deprecated
+         */
         get: operations["get_kept"];
         put?: never;
         post?: never;
         /**
          * Permanently erases a retained mailbox, including its recoverable items. The request is rejected
          *     while a hold covers the mailbox.
+         * @deprecated
          */
         delete: operations["erase_kept"];
         options?: never;
@@ -1303,7 +1507,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the mail folders of a retained mailbox. The access is recorded in the audit log. */
+        /**
+         * Lists the mail folders of a retained mailbox. The access is recorded in the audit log.
+         * @deprecated
+         */
         get: operations["kept_folders"];
         put?: never;
         post?: never;
@@ -1323,6 +1530,7 @@ export interface paths {
         /**
          * Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
          *     sender and recipients. The access is recorded in the audit log.
+         * @deprecated
          */
         get: operations["kept_messages"];
         put?: never;
@@ -1340,7 +1548,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns a message of a retained mailbox as text. The access is recorded in the audit log. */
+        /**
+         * Returns a message of a retained mailbox as text. The access is recorded in the audit log.
+         * @deprecated
+         */
         get: operations["kept_message"];
         put?: never;
         post?: never;
@@ -1360,6 +1571,7 @@ export interface paths {
         /**
          * Downloads a message of a retained mailbox as a file, with its attachments. The access is
          *     recorded in the audit log.
+         * @deprecated
          */
         get: operations["kept_file"];
         put?: never;
@@ -1384,6 +1596,7 @@ export interface paths {
          *     subfolders. It leaves the list once all messages have been transferred. If the request is
          *     repeated before then with a different user, that user receives the remainder. The request is
          *     rejected while a hold covers the mailbox.
+         * @deprecated
          */
         post: operations["give_kept"];
         delete?: never;
@@ -1404,6 +1617,7 @@ export interface paths {
         /**
          * Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
          *     contacts.
+         * @deprecated
          */
         post: operations["revive_kept"];
         delete?: never;
@@ -1539,7 +1753,7 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/messages/{id}/wrong": {
+    "/messages/{id}/misclassified": {
         parameters: {
             query?: never;
             header?: never;
@@ -1549,6 +1763,26 @@ export interface paths {
         get?: never;
         put?: never;
         /** Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it. */
+        post: operations["report_misclassified_message"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/messages/{id}/wrong": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Reports a misclassified message. The Bayes filters of the recipients' domains are trained on it.
+         * @deprecated
+         */
         post: operations["correct_message"];
         delete?: never;
         options?: never;
@@ -1821,10 +2055,16 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the servers that are polled with ETRN. */
+        /**
+         * Lists the servers that are polled with ETRN.
+         * @deprecated
+         */
         get: operations["list_pickups"];
         put?: never;
-        /** Adds a server to poll regularly with ETRN. */
+        /**
+         * Adds a server to poll regularly with ETRN.
+         * @deprecated
+         */
         post: operations["create_pickup"];
         delete?: never;
         options?: never;
@@ -1840,10 +2080,16 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Updates an ETRN server and its schedule. */
+        /**
+         * Updates an ETRN server and its schedule.
+         * @deprecated
+         */
         put: operations["update_pickup"];
         post?: never;
-        /** Removes an ETRN server. */
+        /**
+         * Removes an ETRN server.
+         * @deprecated
+         */
         delete: operations["remove_pickup"];
         options?: never;
         head?: never;
@@ -1859,7 +2105,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Polls an ETRN server now and returns the SMTP transcript. */
+        /**
+         * Polls an ETRN server now and returns the SMTP transcript.
+         * @deprecated
+         */
         post: operations["ask_pickup"];
         delete?: never;
         options?: never;
@@ -1876,7 +2125,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tests a storage location from this node. Nothing is saved. */
+        /**
+         * Tests a storage location from this node. Nothing is saved.
+         * @deprecated
+         */
         post: operations["try_place"];
         delete?: never;
         options?: never;
@@ -2221,6 +2473,231 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/retained-mailboxes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the retained mailboxes of removed users, 200 per page. */
+        get: operations["list_retained_mailboxes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retained-mailboxes/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a retained mailbox. */
+        get: operations["get_retained_mailbox"];
+        put?: never;
+        post?: never;
+        /**
+         * Permanently erases a retained mailbox, including its recoverable items. The request is rejected
+         *     while a hold covers the mailbox.
+         */
+        delete: operations["erase_retained_mailbox"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retained-mailboxes/{id}/folders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the mail folders of a retained mailbox. The access is recorded in the audit log. */
+        get: operations["list_retained_folders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retained-mailboxes/{id}/folders/{folder}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the messages in a folder of a retained mailbox, 50 per page. `search` matches the subject,
+         *     sender and recipients. The access is recorded in the audit log.
+         */
+        get: operations["list_retained_messages"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retained-mailboxes/{id}/folders/{folder}/{uid}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a message of a retained mailbox as text. The access is recorded in the audit log. */
+        get: operations["get_retained_message"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retained-mailboxes/{id}/folders/{folder}/{uid}/file": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Downloads a message of a retained mailbox as a file, with its attachments. The access is
+         *     recorded in the audit log.
+         */
+        get: operations["download_retained_message"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retained-mailboxes/{id}/transfer": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Transfers a retained mailbox into a folder of another user's mailbox, with all its folders as
+         *     subfolders. It leaves the list once all messages have been transferred. If the request is
+         *     repeated before then with a different user, that user receives the remainder. The request is
+         *     rejected while a hold covers the mailbox.
+         */
+        post: operations["transfer_retained_mailbox"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retained-mailboxes/{id}/user": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
+         *     contacts.
+         */
+        post: operations["reconnect_retained_mailbox"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retention": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the default retention policy for all domains. */
+        get: operations["get_retention"];
+        /** Sets the default retention policy for all domains. */
+        put: operations["put_retention"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/retention/runs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the result of the last retention run. */
+        get: operations["last_retention_run"];
+        put?: never;
+        /** Starts a retention run within seconds, regardless of when the last one ran. */
+        post: operations["start_retention_run"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/schedules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the named time ranges. */
+        get: operations["list_schedules"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/schedules/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Creates or replaces a named time range. */
+        put: operations["put_schedule"];
+        post?: never;
+        /** Removes a time range. The time range must not be in use. */
+        delete: operations["remove_schedule"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/script": {
         parameters: {
             query?: never;
@@ -2365,7 +2842,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the recoverable items in the caller's mailbox. */
+        /**
+         * Lists the recoverable items in the caller's mailbox.
+         * @deprecated
+         */
         get: operations["own_bin"];
         put?: never;
         post?: never;
@@ -2382,7 +2862,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the folders of the caller's mailbox that have recoverable items. */
+        /**
+         * Lists the folders of the caller's mailbox that have recoverable items.
+         * @deprecated
+         */
         get: operations["own_bin_folders"];
         put?: never;
         post?: never;
@@ -2404,6 +2887,7 @@ export interface paths {
         /**
          * Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
          *     fit. The request can safely be repeated.
+         * @deprecated
          */
         post: operations["own_bin_recover"];
         delete?: never;
@@ -2543,6 +3027,44 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/delegates": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Adds a delegate for the caller. The user, or the members of the group, can send mail on the
+         *     caller's behalf, and can send and answer invitations in the caller's calendars to which they
+         *     have write access.
+         */
+        post: operations["add_own_delegate"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/delegates/{who}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Removes one of the caller's delegates. */
+        delete: operations["remove_own_delegate"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/deputies": {
         parameters: {
             query?: never;
@@ -2556,6 +3078,7 @@ export interface paths {
          * Adds a delegate for the caller. The user, or the members of the group, can send mail on the
          *     caller's behalf, and can send and answer invitations in the caller's calendars to which they
          *     have write access.
+         * @deprecated
          */
         post: operations["name_own_deputy"];
         delete?: never;
@@ -2574,7 +3097,10 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Removes one of the caller's delegates. */
+        /**
+         * Removes one of the caller's delegates.
+         * @deprecated
+         */
         delete: operations["dismiss_own_deputy"];
         options?: never;
         head?: never;
@@ -2682,8 +3208,28 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns the caller's effective retention policy. */
+        /**
+         * Returns the caller's effective retention policy.
+         * @deprecated
+         */
         get: operations["own_keeping"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/mailbox-audit": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the mailbox audit log of the caller: who moved or deleted messages. */
+        get: operations["own_mailbox_audit_log"];
         put?: never;
         post?: never;
         delete?: never;
@@ -2727,6 +3273,77 @@ export interface paths {
          *     All sessions of the account end, and this browser gets a new one.
          */
         put: operations["change_own_password"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/recoverable-items": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the recoverable items in the caller's mailbox. */
+        get: operations["own_recoverable_items"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/recoverable-items/folders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the folders of the caller's mailbox that have recoverable items. */
+        get: operations["own_recoverable_folders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/recoverable-items/recover": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
+         *     fit. The request can safely be repeated.
+         */
+        post: operations["recover_own_items"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/retention": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the caller's effective retention policy. */
+        get: operations["own_retention"];
+        put?: never;
         post?: never;
         delete?: never;
         options?: never;
@@ -2875,7 +3492,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns the mailbox audit log of the caller: who moved or deleted messages. */
+        /**
+         * Returns the mailbox audit log of the caller: who moved or deleted messages.
+         * @deprecated
+         */
         get: operations["own_trail"];
         put?: never;
         post?: never;
@@ -3200,7 +3820,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the named time ranges. */
+        /**
+         * Lists the named time ranges.
+         * @deprecated
+         */
         get: operations["list_times"];
         put?: never;
         post?: never;
@@ -3218,10 +3841,16 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Creates or replaces a named time range. */
+        /**
+         * Creates or replaces a named time range.
+         * @deprecated
+         */
         put: operations["put_times"];
         post?: never;
-        /** Removes a time range. The time range must not be in use. */
+        /**
+         * Removes a time range. The time range must not be in use.
+         * @deprecated
+         */
         delete: operations["remove_times"];
         options?: never;
         head?: never;
@@ -3254,8 +3883,28 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Downloads the certificate of the internal CA, for clients to trust. */
+        /**
+         * Downloads the certificate of the internal CA, for clients to trust.
+         * @deprecated
+         */
         get: operations["get_tls_authority"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/tls/ca": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Downloads the certificate of the internal CA, for clients to trust. */
+        get: operations["get_tls_ca"];
         put?: never;
         post?: never;
         delete?: never;
@@ -3536,7 +4185,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the recoverable items in a mailbox. The access is recorded in the audit log. */
+        /**
+         * Lists the recoverable items in a mailbox. The access is recorded in the audit log.
+         * @deprecated
+         */
         get: operations["user_bin"];
         put?: never;
         post?: never;
@@ -3558,6 +4210,7 @@ export interface paths {
         /**
          * Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
          *     mailbox.
+         * @deprecated
          */
         post: operations["user_bin_erase"];
         delete?: never;
@@ -3573,7 +4226,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the folders of a mailbox that have recoverable items. */
+        /**
+         * Lists the folders of a mailbox that have recoverable items.
+         * @deprecated
+         */
         get: operations["user_bin_folders"];
         put?: never;
         post?: never;
@@ -3595,6 +4251,7 @@ export interface paths {
         /**
          * Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
          *     request can safely be repeated.
+         * @deprecated
          */
         post: operations["user_bin_recover"];
         delete?: never;
@@ -3740,7 +4397,7 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/users/{id}/deputies": {
+    "/users/{id}/delegates": {
         parameters: {
             query?: never;
             header?: never;
@@ -3750,6 +4407,43 @@ export interface paths {
         get?: never;
         put?: never;
         /** Adds a delegate to a user, or a member to a shared mailbox. */
+        post: operations["add_user_delegate"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/delegates/{who}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Removes a delegate from a user, or a member from a shared mailbox. */
+        delete: operations["remove_user_delegate"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/deputies": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Adds a delegate to a user, or a member to a shared mailbox.
+         * @deprecated
+         */
         post: operations["name_user_deputy"];
         delete?: never;
         options?: never;
@@ -3767,7 +4461,10 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Removes a delegate from a user, or a member from a shared mailbox. */
+        /**
+         * Removes a delegate from a user, or a member from a shared mailbox.
+         * @deprecated
+         */
         delete: operations["dismiss_user_deputy"];
         options?: never;
         head?: never;
@@ -3857,9 +4554,15 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns the retention policy of a user. */
+        /**
+         * Returns the retention policy of a user.
+         * @deprecated
+         */
         get: operations["get_user_keeping"];
-        /** Sets the retention policy of a user. Each value overrides that of the domain. */
+        /**
+         * Sets the retention policy of a user. Each value overrides that of the domain.
+         * @deprecated
+         */
         put: operations["put_user_keeping"];
         post?: never;
         delete?: never;
@@ -3882,6 +4585,26 @@ export interface paths {
          *     advance.
          */
         put: operations["set_user_leaver_mail"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/mailbox-audit": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
+         *     in the audit log.
+         */
+        get: operations["user_mailbox_audit_log"];
+        put?: never;
         post?: never;
         delete?: never;
         options?: never;
@@ -3940,6 +4663,98 @@ export interface paths {
         post?: never;
         /** Removes the photo of a local user. */
         delete: operations["remove_photo"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/recoverable-items": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the recoverable items in a mailbox. The access is recorded in the audit log. */
+        get: operations["user_recoverable_items"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/recoverable-items/folders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the folders of a mailbox that have recoverable items. */
+        get: operations["user_recoverable_folders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/recoverable-items/purge": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Permanently erases recoverable items from a mailbox. Returns 409 `held` while a hold covers the
+         *     mailbox.
+         */
+        post: operations["purge_user_items"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/recoverable-items/recover": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Recovers deleted items in a mailbox. Returns 409 `mailbox_full` if they do not all fit. The
+         *     request can safely be repeated.
+         */
+        post: operations["recover_user_items"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/retention": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the retention policy of a user. */
+        get: operations["get_user_retention"];
+        /** Sets the retention policy of a user. Each value overrides that of the domain. */
+        put: operations["put_user_retention"];
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -4030,6 +4845,7 @@ export interface paths {
         /**
          * Returns the mailbox audit log of a user: who moved or deleted messages. The access is recorded
          *     in the audit log.
+         * @deprecated
          */
         get: operations["user_trail"];
         put?: never;
@@ -8729,6 +9545,8 @@ export interface components {
         };
         /** @description A setting. */
         SettingView: {
+            /** @description The setting's standard name, if it differs from `name`. Requests accept either. */
+            alias?: string | null;
             /** @description The allowed values of a choice; empty for other kinds. */
             choices: string[];
             /** @description The default value. */
@@ -9750,7 +10568,7 @@ export interface operations {
                     "application/json": components["schemas"]["AccessRuleView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -9782,7 +10600,7 @@ export interface operations {
                     "application/json": components["schemas"]["AccessRuleView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -9816,7 +10634,7 @@ export interface operations {
                     "application/json": components["schemas"]["AccessRuleView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -9845,7 +10663,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -9886,7 +10704,7 @@ export interface operations {
                     "application/json": components["schemas"]["AliasPage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -9918,7 +10736,7 @@ export interface operations {
                     "application/json": components["schemas"]["AliasView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -9948,7 +10766,7 @@ export interface operations {
                     "application/json": components["schemas"]["AliasView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -9982,7 +10800,7 @@ export interface operations {
                     "application/json": components["schemas"]["AliasView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10011,7 +10829,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10039,7 +10857,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppearanceForm"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10071,7 +10889,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppearanceForm"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10103,7 +10921,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppearanceForm"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10153,7 +10971,7 @@ export interface operations {
                     "application/zip": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10181,7 +10999,7 @@ export interface operations {
                     "application/json": components["schemas"]["HoldView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10213,7 +11031,7 @@ export interface operations {
                     "application/json": components["schemas"]["HoldView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10235,14 +11053,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Lifted */
+            /** @description Released */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10296,7 +11114,7 @@ export interface operations {
                     "application/json": components["schemas"]["ArchiveFound"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10332,7 +11150,7 @@ export interface operations {
                     "application/json": components["schemas"]["OpenedMessage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10368,7 +11186,7 @@ export interface operations {
                     "application/octet-stream": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10396,7 +11214,7 @@ export interface operations {
                     "application/json": components["schemas"]["ArchiveRules"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10428,7 +11246,7 @@ export interface operations {
                     "application/json": components["schemas"]["ArchiveRules"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10456,7 +11274,7 @@ export interface operations {
                     "application/json": components["schemas"]["SearcherView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10488,7 +11306,7 @@ export interface operations {
                     "application/json": components["schemas"]["SearcherView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10510,14 +11328,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Taken back */
+            /** @description Revoked */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10545,7 +11363,7 @@ export interface operations {
                     "application/json": components["schemas"]["ArchiveVolume"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10583,7 +11401,7 @@ export interface operations {
                     "application/json": components["schemas"]["ArchiveCheck"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10618,7 +11436,39 @@ export interface operations {
                     "application/json": components["schemas"]["AuditLine"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    test_backup_destination: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PlaceTrialInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PlaceTrial"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10646,7 +11496,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupPlans"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10678,7 +11528,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10708,7 +11558,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10742,7 +11592,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10770,7 +11620,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10800,7 +11650,7 @@ export interface operations {
                     "application/json": components["schemas"]["RestorePoints"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10838,7 +11688,7 @@ export interface operations {
                     "application/json": components["schemas"]["SavedMailboxes"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10870,7 +11720,7 @@ export interface operations {
                     "application/json": components["schemas"]["SavedFolders"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10911,7 +11761,7 @@ export interface operations {
                     "application/json": components["schemas"]["SavedItems"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10941,7 +11791,37 @@ export interface operations {
                     "application/json": components["schemas"]["BackupPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    run_restore_test: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlan"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -10971,7 +11851,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11001,7 +11881,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11029,7 +11909,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupStatus"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11061,7 +11941,7 @@ export interface operations {
                     "application/json": components["schemas"]["ReadyBackup"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11091,7 +11971,7 @@ export interface operations {
                     "application/octet-stream": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11119,7 +11999,7 @@ export interface operations {
                     "application/json": components["schemas"]["CleanOutRun"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11147,7 +12027,7 @@ export interface operations {
                     "application/json": components["schemas"]["CleanOutRun"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11175,7 +12055,7 @@ export interface operations {
                     "application/json": components["schemas"]["ClientCertificates"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11199,14 +12079,14 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Believed */
+            /** @description Trusted */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11229,14 +12109,75 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Not believed */
+            /** @description No longer trusted */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    trust_client_ca: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AuthorityInput"];
+            };
+        };
+        responses: {
+            /** @description Trusted */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    distrust_client_ca: {
+        parameters: {
+            query: {
+                /** @description The SHA-256 fingerprint, as shown in the list. */
+                fingerprint: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No longer trusted */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11264,7 +12205,7 @@ export interface operations {
                     "application/json": components["schemas"]["ClusterStatus"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11292,7 +12233,7 @@ export interface operations {
                     "application/json": components["schemas"]["InviteView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11324,7 +12265,7 @@ export interface operations {
                     "application/json": components["schemas"]["NewInvite"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11353,7 +12294,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11379,14 +12320,14 @@ export interface operations {
             };
         };
         responses: {
-            /** @description It may join */
+            /** @description Approved */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11414,7 +12355,7 @@ export interface operations {
                     "application/json": components["schemas"]["MoveView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11446,7 +12387,7 @@ export interface operations {
                     "application/json": components["schemas"]["ClusterOutcome"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11474,7 +12415,7 @@ export interface operations {
                     "application/json": components["schemas"]["Writable"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11515,7 +12456,7 @@ export interface operations {
                     "application/json": components["schemas"]["ContactPage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11547,7 +12488,7 @@ export interface operations {
                     "application/json": components["schemas"]["ContactView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11577,7 +12518,7 @@ export interface operations {
                     "application/json": components["schemas"]["ContactView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11611,7 +12552,7 @@ export interface operations {
                     "application/json": components["schemas"]["ContactView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11640,7 +12581,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11672,7 +12613,7 @@ export interface operations {
                     "application/x-ndjson": components["schemas"]["DemoProgress"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11700,7 +12641,7 @@ export interface operations {
                     "application/json": components["schemas"]["MembershipView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11732,7 +12673,7 @@ export interface operations {
                     "application/json": components["schemas"]["JoinedView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11767,7 +12708,39 @@ export interface operations {
                     "application/json": components["schemas"]["CommandsView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    discover_directory: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DirectoryPlace"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DirectoryLook"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11799,7 +12772,7 @@ export interface operations {
                     "application/json": components["schemas"]["DirectoryLook"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11833,7 +12806,7 @@ export interface operations {
                     "application/json": components["schemas"]["NotesView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11867,7 +12840,7 @@ export interface operations {
                     "application/json": components["schemas"]["NotesView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11903,7 +12876,7 @@ export interface operations {
                     "application/json": components["schemas"]["RotatedView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11931,7 +12904,7 @@ export interface operations {
                     "application/json": components["schemas"]["FindingView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11959,7 +12932,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -11991,7 +12964,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12021,7 +12994,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12055,7 +13028,7 @@ export interface operations {
                     "application/json": components["schemas"]["DomainView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12084,7 +13057,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12114,7 +13087,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppearanceForm"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12148,7 +13121,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppearanceForm"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12182,7 +13155,7 @@ export interface operations {
                     "application/json": components["schemas"]["AppearanceForm"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12212,7 +13185,7 @@ export interface operations {
                     "application/json": components["schemas"]["RelayView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12246,7 +13219,7 @@ export interface operations {
                     "application/json": components["schemas"]["RelayView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12281,7 +13254,7 @@ export interface operations {
                     "application/zip": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12311,7 +13284,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeepingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12348,7 +13321,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeepingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12378,7 +13351,7 @@ export interface operations {
                     "application/json": components["schemas"]["LeaverMailView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12412,7 +13385,7 @@ export interface operations {
                     "application/json": components["schemas"]["LeaverMailView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12442,7 +13415,7 @@ export interface operations {
                     "application/json": components["schemas"]["PublicFoldersView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12472,7 +13445,7 @@ export interface operations {
                     "application/json": components["schemas"]["PublicFoldersView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12502,7 +13475,7 @@ export interface operations {
                     "application/json": components["schemas"]["DnsRecords"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12532,7 +13505,7 @@ export interface operations {
                     "application/json": components["schemas"]["RelayView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12566,7 +13539,74 @@ export interface operations {
                     "application/json": components["schemas"]["RelayView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_domain_retention: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_domain_retention: {
+        parameters: {
+            query?: {
+                /** @description Saves nothing, and reports what the policy would delete now. */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeepingRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12596,7 +13636,7 @@ export interface operations {
                     "application/json": components["schemas"]["ScriptText"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12630,7 +13670,7 @@ export interface operations {
                     "application/json": components["schemas"]["ScriptText"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12660,7 +13700,7 @@ export interface operations {
                     "application/json": components["schemas"]["SenderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12694,7 +13734,223 @@ export interface operations {
                     "application/json": components["schemas"]["SenderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_split_domain_host: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RelayView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_split_domain_host: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RelayInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RelayView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_etrn_servers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PickupView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_etrn_server: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PickupInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PickupView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    update_etrn_server: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PickupInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PickupView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_etrn_server: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    poll_etrn_server: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RelayTest"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12727,7 +13983,7 @@ export interface operations {
                     "application/json": components["schemas"]["FailureList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12768,7 +14024,7 @@ export interface operations {
                     "application/json": components["schemas"]["GroupPage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12800,7 +14056,7 @@ export interface operations {
                     "application/json": components["schemas"]["GroupDetail"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12830,7 +14086,7 @@ export interface operations {
                     "application/json": components["schemas"]["GroupDetail"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12864,7 +14120,7 @@ export interface operations {
                     "application/json": components["schemas"]["GroupDetail"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12893,7 +14149,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12927,7 +14183,7 @@ export interface operations {
                     "application/json": components["schemas"]["GroupDetail"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12955,7 +14211,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeepingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -12990,7 +14246,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeepingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13023,7 +14279,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeptPage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13053,7 +14309,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeptView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13075,14 +14331,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Erased */
+            /** @description Deleted */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13112,7 +14368,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeptFolder"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13148,7 +14404,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeptLines"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13180,7 +14436,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeptLetter"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13213,7 +14469,7 @@ export interface operations {
                     "application/octet-stream": unknown;
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13247,7 +14503,7 @@ export interface operations {
                     "application/json": components["schemas"]["SuccessorView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13281,7 +14537,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13309,7 +14565,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeytabView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13341,7 +14597,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeytabView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13371,7 +14627,7 @@ export interface operations {
                     "image/*": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13409,7 +14665,7 @@ export interface operations {
                     "application/json": components["schemas"]["LogLines"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13437,7 +14693,7 @@ export interface operations {
                     "application/json": components["schemas"]["MailRules"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13469,7 +14725,7 @@ export interface operations {
                     "application/json": components["schemas"]["MailRules"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13504,7 +14760,7 @@ export interface operations {
                     "application/zip": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13551,7 +14807,7 @@ export interface operations {
                     "application/json": components["schemas"]["MessageList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13582,7 +14838,41 @@ export interface operations {
                     "application/json": components["schemas"]["MailCounts"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    report_misclassified_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MessageOpinion"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Correction"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13616,7 +14906,7 @@ export interface operations {
                     "application/json": components["schemas"]["Correction"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13644,7 +14934,7 @@ export interface operations {
                     "application/json": components["schemas"]["MigrationList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13676,7 +14966,7 @@ export interface operations {
                     "application/json": components["schemas"]["MigrationPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13706,7 +14996,7 @@ export interface operations {
                     "application/json": components["schemas"]["MigrationPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13740,7 +15030,7 @@ export interface operations {
                     "application/json": components["schemas"]["MigrationPlan"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13768,7 +15058,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13796,7 +15086,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13826,7 +15116,7 @@ export interface operations {
                     "application/json": components["schemas"]["FoundOwners"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13856,7 +15146,7 @@ export interface operations {
                     "application/json": components["schemas"]["MoverList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13890,7 +15180,7 @@ export interface operations {
                     "application/json": components["schemas"]["MoverList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13919,7 +15209,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13950,7 +15240,7 @@ export interface operations {
                     "application/json": components["schemas"]["MigrationReport"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -13984,7 +15274,7 @@ export interface operations {
                     "application/json": components["schemas"]["MoverList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14012,7 +15302,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14040,7 +15330,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14074,7 +15364,7 @@ export interface operations {
                     "application/json": components["schemas"]["MoverList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14102,7 +15392,7 @@ export interface operations {
                     "application/json": components["schemas"]["NetworkGroups"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14136,7 +15426,7 @@ export interface operations {
                     "application/json": components["schemas"]["NetworkGroupView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14164,7 +15454,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14191,7 +15481,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14219,7 +15509,7 @@ export interface operations {
                     "application/json": components["schemas"]["PickupView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14251,7 +15541,7 @@ export interface operations {
                     "application/json": components["schemas"]["PickupView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14285,7 +15575,7 @@ export interface operations {
                     "application/json": components["schemas"]["PickupView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14313,7 +15603,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14343,7 +15633,7 @@ export interface operations {
                     "application/json": components["schemas"]["RelayTest"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14375,7 +15665,7 @@ export interface operations {
                     "application/json": components["schemas"]["PlaceTrial"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14403,7 +15693,7 @@ export interface operations {
                     "application/json": components["schemas"]["ProxyView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14436,7 +15726,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14458,14 +15748,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Taken back */
+            /** @description Revoked */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14498,7 +15788,7 @@ export interface operations {
                     "application/json": components["schemas"]["QueueEntry"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14518,14 +15808,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Due now */
+            /** @description Retry scheduled */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14554,7 +15844,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14576,14 +15866,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Due now */
+            /** @description Retry scheduled */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14611,7 +15901,7 @@ export interface operations {
                     "application/json": components["schemas"]["RelayView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14643,7 +15933,7 @@ export interface operations {
                     "application/json": components["schemas"]["RelayView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14675,7 +15965,7 @@ export interface operations {
                     "application/json": components["schemas"]["RelayTest"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14706,7 +15996,7 @@ export interface operations {
                     "application/json": components["schemas"]["MailReports"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14737,7 +16027,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResolutionView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14778,7 +16068,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourcePage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14810,7 +16100,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14840,7 +16130,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14874,7 +16164,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14903,7 +16193,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14937,7 +16227,7 @@ export interface operations {
                     "application/json": components["schemas"]["ResourceView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14965,7 +16255,7 @@ export interface operations {
                     "application/json": components["schemas"]["RestoreList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -14997,7 +16287,7 @@ export interface operations {
                     "application/json": components["schemas"]["Restore"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15027,7 +16317,7 @@ export interface operations {
                     "application/json": components["schemas"]["Restore"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15057,7 +16347,7 @@ export interface operations {
                     "application/json": components["schemas"]["Restore"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15096,7 +16386,7 @@ export interface operations {
                     "application/json": components["schemas"]["RestoreChanges"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15126,7 +16416,507 @@ export interface operations {
                     "application/json": components["schemas"]["Restore"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_retained_mailboxes: {
+        parameters: {
+            query?: {
+                /** @description Matches items that contain this text. */
+                search?: string;
+                /** @description The number of items to skip. */
+                offset?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptPage"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_retained_mailbox: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    erase_retained_mailbox: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Deleted */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_retained_folders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptFolder"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_retained_messages: {
+        parameters: {
+            query?: {
+                /** @description Matches items that contain this text. */
+                search?: string;
+                /** @description The number of items to skip. */
+                offset?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+                folder: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptLines"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_retained_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                folder: number;
+                uid: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptLetter"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    download_retained_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                folder: number;
+                uid: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The message */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": unknown;
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    transfer_retained_mailbox: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeptHeir"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SuccessorView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    reconnect_retained_mailbox: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UserInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_retention: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_retention: {
+        parameters: {
+            query?: {
+                /** @description Saves nothing, and reports what the policy would delete now. */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeepingRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    last_retention_run: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CleanOutRun"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    start_retention_run: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CleanOutRun"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_schedules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AllTimes"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_schedule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TimesInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TimesView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_schedule: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15154,7 +16944,7 @@ export interface operations {
                     "application/json": components["schemas"]["ScriptText"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15186,7 +16976,7 @@ export interface operations {
                     "application/json": components["schemas"]["ScriptText"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15214,7 +17004,7 @@ export interface operations {
                     "application/json": components["schemas"]["SenderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15246,7 +17036,7 @@ export interface operations {
                     "application/json": components["schemas"]["SenderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15274,7 +17064,7 @@ export interface operations {
                     "application/json": components["schemas"]["WhoAmI"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15306,7 +17096,7 @@ export interface operations {
                     "application/json": components["schemas"]["WhoAmI"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15326,14 +17116,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Signed off */
+            /** @description Signed out */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15353,14 +17143,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Noted */
+            /** @description Activity recorded */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15392,7 +17182,7 @@ export interface operations {
                     "application/json": components["schemas"]["NewAppPassword"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15414,14 +17204,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Taken back */
+            /** @description Revoked */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15449,7 +17239,7 @@ export interface operations {
                     "application/x-apple-aspen-config": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15493,7 +17283,7 @@ export interface operations {
                     "application/json": components["schemas"]["BinItemList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15521,7 +17311,7 @@ export interface operations {
                     "application/json": components["schemas"]["BinFolderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15553,7 +17343,7 @@ export interface operations {
                     "application/json": components["schemas"]["BinOutcome"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15581,7 +17371,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15613,7 +17403,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15647,7 +17437,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15676,7 +17466,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15706,7 +17496,7 @@ export interface operations {
                     "text/calendar": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15740,7 +17530,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarImport"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15774,7 +17564,7 @@ export interface operations {
                     "application/json": components["schemas"]["PublicationView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15796,14 +17586,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Not published any more */
+            /** @description Unpublished */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15831,7 +17621,7 @@ export interface operations {
                     "application/json": components["schemas"]["OwnCertificates"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15862,7 +17652,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15885,14 +17675,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Taken back */
+            /** @description Removed */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15920,7 +17710,68 @@ export interface operations {
                     "application/json": components["schemas"]["CredentialsView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_own_delegate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DeputyInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ColleagueView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_own_delegate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                who: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Removed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15952,7 +17803,7 @@ export interface operations {
                     "application/json": components["schemas"]["ColleagueView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -15974,14 +17825,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description No deputy any more */
+            /** @description Removed */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16014,7 +17865,7 @@ export interface operations {
                     "application/zip": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16042,7 +17893,7 @@ export interface operations {
                     "application/json": components["schemas"]["FailureView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16070,7 +17921,7 @@ export interface operations {
                     "application/json": components["schemas"]["MailFolderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16104,7 +17955,7 @@ export interface operations {
                     "application/json": components["schemas"]["ShareView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16127,14 +17978,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Not shared any more */
+            /** @description Share removed */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16162,7 +18013,44 @@ export interface operations {
                     "application/json": components["schemas"]["KeepingRules"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_mailbox_audit_log: {
+        parameters: {
+            query?: {
+                /** @description Matches the subject, sender, Message-ID, folders, actor or client, ignoring case. */
+                search?: string;
+                /** @description Matches entries at or after this time. */
+                since?: number;
+                /** @description The `next` value of the previous page. */
+                after?: number;
+                /** @description The maximum number of entries, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrailList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16190,14 +18078,14 @@ export interface operations {
                     "application/json": components["schemas"]["WhoAmI"];
                 };
             };
-            /** @description Token wanted, or refused */
+            /** @description A token is required, or the token was rejected */
             401: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16225,7 +18113,7 @@ export interface operations {
                     "application/json": components["schemas"]["OwnPasswordView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16256,7 +18144,139 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_recoverable_items: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Matches the subject, sender or Message-ID of a message, or the text of an event or contact,
+                 *     ignoring case.
+                 */
+                search?: string;
+                /** @description Matches items from the folder with this name or title, and from its deleted subfolders. */
+                folder?: string;
+                /** @description Matches items deleted at or after this time. */
+                since?: number;
+                /** @description Includes superseded drafts, and events or contacts that are now in another folder. */
+                replaced?: boolean;
+                /** @description The `next` value of the previous page. */
+                after?: string;
+                /** @description The maximum number of items, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinItemList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_recoverable_folders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinFolderList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    recover_own_items: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BinChoice"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinOutcome"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_retention: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingRules"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16284,7 +18304,7 @@ export interface operations {
                     "application/json": components["schemas"]["BookableView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16312,7 +18332,7 @@ export interface operations {
                     "application/json": components["schemas"]["SortingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16344,7 +18364,7 @@ export interface operations {
                     "application/json": components["schemas"]["SortingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16372,7 +18392,7 @@ export interface operations {
                     "application/json": components["schemas"]["SenderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16404,7 +18424,7 @@ export interface operations {
                     "application/json": components["schemas"]["SenderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16424,14 +18444,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Ended */
+            /** @description Sessions ended */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16465,7 +18485,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16497,7 +18517,7 @@ export interface operations {
                     "application/json": components["schemas"]["RecoveryCodes"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16529,7 +18549,7 @@ export interface operations {
                     "application/json": components["schemas"]["NewTotpView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16553,14 +18573,14 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Off */
+            /** @description Disabled */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16597,7 +18617,7 @@ export interface operations {
                     "application/json": components["schemas"]["TrailList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16625,7 +18645,7 @@ export interface operations {
                     "application/json": components["schemas"]["SettingView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16659,7 +18679,7 @@ export interface operations {
                     "application/json": components["schemas"]["SettingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16687,7 +18707,7 @@ export interface operations {
                     "application/json": components["schemas"]["SetupDone"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16728,7 +18748,7 @@ export interface operations {
                     "application/json": components["schemas"]["SharedMailboxPage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16760,7 +18780,7 @@ export interface operations {
                     "application/json": components["schemas"]["SharedMailboxView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16788,7 +18808,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourceView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16820,7 +18840,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourceView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16852,7 +18872,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourcePreview"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16882,7 +18902,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourceView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16916,7 +18936,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourceView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16945,7 +18965,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -16979,7 +18999,7 @@ export interface operations {
                     "application/json": components["schemas"]["MappingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17009,7 +19029,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourceReport"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17043,7 +19063,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourceEntryPreview"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17077,7 +19097,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeytabView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17107,7 +19127,7 @@ export interface operations {
                     "application/json": components["schemas"]["MappingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17141,7 +19161,7 @@ export interface operations {
                     "application/json": components["schemas"]["MappingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17171,7 +19191,7 @@ export interface operations {
                     "application/json": components["schemas"]["SourceReport"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17199,7 +19219,7 @@ export interface operations {
                     "application/json": components["schemas"]["Start"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17227,7 +19247,7 @@ export interface operations {
                     "application/json": components["schemas"]["Status"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17255,7 +19275,7 @@ export interface operations {
                     "application/json": components["schemas"]["TemplateView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17287,7 +19307,7 @@ export interface operations {
                     "application/json": components["schemas"]["TemplateView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17321,7 +19341,7 @@ export interface operations {
                     "application/json": components["schemas"]["TemplateView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17350,7 +19370,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17378,7 +19398,7 @@ export interface operations {
                     "application/json": components["schemas"]["AllTimes"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17412,7 +19432,7 @@ export interface operations {
                     "application/json": components["schemas"]["TimesView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17440,7 +19460,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17468,7 +19488,7 @@ export interface operations {
                     "application/json": components["schemas"]["TlsView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17500,7 +19520,7 @@ export interface operations {
                     "application/json": components["schemas"]["TlsView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17528,7 +19548,7 @@ export interface operations {
                     "application/json": components["schemas"]["TlsView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17556,7 +19576,35 @@ export interface operations {
                     "application/x-pem-file": string;
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_tls_ca: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-pem-file": string;
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17587,7 +19635,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17615,7 +19663,7 @@ export interface operations {
                     "application/json": components["schemas"]["UpdateStatus"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17639,14 +19687,14 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Begun */
+            /** @description Started */
             202: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17683,7 +19731,7 @@ export interface operations {
                     "application/json": components["schemas"]["OfferedUpdate"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17711,7 +19759,7 @@ export interface operations {
                     "application/json": components["schemas"]["Reverted"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17743,7 +19791,7 @@ export interface operations {
                     "application/json": components["schemas"]["UpdateRound"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17770,7 +19818,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17813,7 +19861,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserPage"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17845,7 +19893,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17878,7 +19926,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserTable"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17910,7 +19958,7 @@ export interface operations {
                     "application/json": components["schemas"]["ImportReport"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17942,7 +19990,7 @@ export interface operations {
                     "application/json": components["schemas"]["DirectoryTable"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -17982,7 +20030,7 @@ export interface operations {
                     "application/json": components["schemas"]["TableText"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18012,7 +20060,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18046,7 +20094,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18078,7 +20126,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description With `dry_run`; or the account is not removed yet */
+            /** @description The result of `dry_run`, or the account has not been deleted yet */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -18094,7 +20142,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18128,7 +20176,7 @@ export interface operations {
                     "application/json": components["schemas"]["UserView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18162,7 +20210,7 @@ export interface operations {
                     "application/json": components["schemas"]["NewAppPassword"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18185,14 +20233,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Taken back */
+            /** @description Revoked */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18238,7 +20286,7 @@ export interface operations {
                     "application/json": components["schemas"]["BinItemList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18272,7 +20320,7 @@ export interface operations {
                     "application/json": components["schemas"]["BinOutcome"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18302,7 +20350,7 @@ export interface operations {
                     "application/json": components["schemas"]["BinFolderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18336,7 +20384,7 @@ export interface operations {
                     "application/json": components["schemas"]["BinOutcome"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18366,7 +20414,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18400,7 +20448,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18435,7 +20483,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18465,7 +20513,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18496,7 +20544,7 @@ export interface operations {
                     "text/calendar": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18531,7 +20579,7 @@ export interface operations {
                     "application/json": components["schemas"]["CalendarImport"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18566,7 +20614,7 @@ export interface operations {
                     "application/json": components["schemas"]["PublicationView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18589,14 +20637,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Not published any more */
+            /** @description Unpublished */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18626,7 +20674,7 @@ export interface operations {
                     "application/json": components["schemas"]["CertificateView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18659,7 +20707,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18684,14 +20732,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Taken back */
+            /** @description Removed */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18721,7 +20769,71 @@ export interface operations {
                     "application/json": components["schemas"]["CredentialsView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_user_delegate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DeputyInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ColleagueView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_user_delegate: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                who: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Removed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18755,7 +20867,7 @@ export interface operations {
                     "application/json": components["schemas"]["ColleagueView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18778,14 +20890,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description No deputy any more */
+            /** @description Removed */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18815,7 +20927,7 @@ export interface operations {
                     "application/json": components["schemas"]["MailFolderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18849,7 +20961,7 @@ export interface operations {
                     "application/json": components["schemas"]["MailFolderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18884,7 +20996,7 @@ export interface operations {
                     "application/json": components["schemas"]["MailFolderList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18914,7 +21026,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18949,7 +21061,7 @@ export interface operations {
                     "application/json": components["schemas"]["ShareView"][];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -18973,14 +21085,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Not shared any more */
+            /** @description Share removed */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19010,7 +21122,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeepingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19047,7 +21159,7 @@ export interface operations {
                     "application/json": components["schemas"]["KeepingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19077,7 +21189,7 @@ export interface operations {
                     "application/json": components["schemas"]["LeaverMailView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19111,7 +21223,46 @@ export interface operations {
                     "application/json": components["schemas"]["LeaverMailView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_mailbox_audit_log: {
+        parameters: {
+            query?: {
+                /** @description Matches the subject, sender, Message-ID, folders, actor or client, ignoring case. */
+                search?: string;
+                /** @description Matches entries at or after this time. */
+                since?: number;
+                /** @description The `next` value of the previous page. */
+                after?: number;
+                /** @description The maximum number of entries, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrailList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19144,7 +21295,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19177,7 +21328,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19207,7 +21358,7 @@ export interface operations {
                     "image/jpeg": number[];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19240,7 +21391,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19269,7 +21420,218 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_recoverable_items: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Matches the subject, sender or Message-ID of a message, or the text of an event or contact,
+                 *     ignoring case.
+                 */
+                search?: string;
+                /** @description Matches items from the folder with this name or title, and from its deleted subfolders. */
+                folder?: string;
+                /** @description Matches items deleted at or after this time. */
+                since?: number;
+                /** @description Includes superseded drafts, and events or contacts that are now in another folder. */
+                replaced?: boolean;
+                /** @description The `next` value of the previous page. */
+                after?: string;
+                /** @description The maximum number of items, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinItemList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_recoverable_folders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinFolderList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    purge_user_items: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BinChoice"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinOutcome"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    recover_user_items: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BinChoice"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinOutcome"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_user_retention: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_user_retention: {
+        parameters: {
+            query?: {
+                /** @description Saves nothing, and reports what the policy would delete now. */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeepingRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19299,7 +21661,7 @@ export interface operations {
                     "application/json": components["schemas"]["SortingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19333,7 +21695,7 @@ export interface operations {
                     "application/json": components["schemas"]["SortingView"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19355,14 +21717,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Ended */
+            /** @description Sessions ended */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19395,7 +21757,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19417,14 +21779,14 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Off */
+            /** @description Disabled */
             204: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19463,7 +21825,7 @@ export interface operations {
                     "application/json": components["schemas"]["TrailList"];
                 };
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
@@ -19492,7 +21854,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description Not done; the problem says why and what to do. */
+            /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
                 headers: {
                     [name: string]: unknown;
