@@ -27,7 +27,8 @@
 /// 10. Events, tasks, notes and contacts.
 /// 11. Stable message and thread ids, uploads, held mail, and webmail state.
 /// 12. Recoverable items, the archive, scheduled backups and migration.
-pub const LEVEL: u32 = 12;
+/// 13. Administration restricted to networks.
+pub const LEVEL: u32 = 13;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

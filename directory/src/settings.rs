@@ -503,6 +503,10 @@ settings! {
     /// Require users with two-factor authentication (2FA, TOTP) to use app passwords or Kerberos
     /// tickets everywhere except in webmail and the admin console.
     TOTP_APP_PASSWORDS_ONLY = "auth.totp.app_passwords_only", SettingType::Bool, "true", since 5;
+    /// Comma-separated networks from which administrators may use the admin console and the admin
+    /// API. If empty, they may do so from anywhere. Webmail, self-service and the command line on a
+    /// node are not restricted.
+    ADMIN_NETWORKS = "admin.networks", SettingType::Networks { max: 4096 }, "\"\"", since 13;
     /// Maximum lifetime of a webmail or admin console session, in seconds.
     WEB_SESSION = "http.session_seconds", integer(300, 2_592_000), "43200";
     /// Seconds without keyboard or mouse activity after which a web session ends. 0 disables the
