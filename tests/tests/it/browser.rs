@@ -68,6 +68,15 @@ fn web_ui_manages_inbound_and_outbound_mail() -> Result<()> {
 }
 
 #[test]
+fn web_ui_restricts_administration_and_installs_certificates() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("access.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "admin networks and certificates")
+}
+
+#[test]
 fn the_archive_is_set_up_and_searched_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -128,7 +128,7 @@ async fn authenticate_basic(
     match exchange.step(&message).await {
         Step::Done { identity, .. } => {
             let is_app_password = identity.credential().is_some();
-            let caller = Caller::from_identity(identity);
+            let caller = Caller::from_identity(context, identity, peer.address());
             let rights = if is_app_password { Rights::None } else { caller.rights };
             Ok(Caller { rights, uses_app_password: is_app_password, ..caller })
         }

@@ -1,18 +1,19 @@
 //! The originator of an API request, and the permissions that operations require of it.
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use axum::{
     extract::FromRequestParts,
     http::{HeaderMap, header, request::Parts},
 };
+use posthouse_archive::SearchRight;
 use posthouse_auth::{DeviceKind, Identity};
 use posthouse_directory::{Account, AccountKind, Actor, DomainId, Rights};
 use posthouse_http::Peer;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{HttpContext, Problem};
+use crate::{HttpContext, Problem, admin_networks};
 
 /// The name of the session cookie. The `__Host-` prefix makes browsers require `Secure`, `Path=/`
 /// and no `Domain`.
@@ -73,6 +74,11 @@ pub struct Caller {
     pub(crate) uses_app_password: bool,
     /// Whether the session is on a private or a public computer.
     pub(crate) computer: DeviceKind,
+    /// The client's IP address, or `None` for the local command line.
+    pub(crate) address: Option<IpAddr>,
+    /// Whether the account has administrative or archive search rights that do not apply at this
+    /// address.
+    pub(crate) outside_admin_networks: bool,
 }
 
 impl Caller {
@@ -84,17 +90,30 @@ impl Caller {
             mechanism: "local token".to_owned(),
             uses_app_password: false,
             computer: DeviceKind::Unknown,
+            address: None,
+            outside_admin_networks: false,
         }
     }
 
-    pub(crate) fn from_identity(identity: Identity) -> Self {
+    /// Creates the caller for a user who connects from `address`. Outside the admin networks, every
+    /// user has the rights of an ordinary user.
+    pub(crate) fn from_identity(
+        context: &HttpContext,
+        identity: Identity,
+        address: IpAddr,
+    ) -> Self {
+        let is_privileged = identity.rights > Rights::None
+            || SearchRight::for_account(&context.directory, identity.account.id).is_some();
+        let is_outside = is_privileged && !admin_networks::allows(&context.directory, address);
         Self {
             actor: Actor::Account(identity.account.id),
-            rights: identity.rights,
+            rights: if is_outside { Rights::None } else { identity.rights },
             mechanism: identity.mechanism.name().to_owned(),
             account: Some(identity.account),
             uses_app_password: false,
             computer: DeviceKind::Unknown,
+            address: Some(address),
+            outside_admin_networks: is_outside,
         }
     }
 
@@ -106,7 +125,19 @@ impl Caller {
     ) -> Option<Self> {
         let token = session_token(headers)?;
         let identity = context.auth.session(token, peer.address())?;
-        Some(Self { computer: context.auth.session_device(token), ..Self::from_identity(identity) })
+        let caller = Self::from_identity(context, identity, peer.address());
+        Some(Self { computer: context.auth.session_device(token), ..caller })
+    }
+
+    /// Fails if the caller's rights do not apply at the caller's address.
+    pub(crate) fn check_admin_networks(&self) -> Result<(), Problem> {
+        let (Some(account), Some(address), true) =
+            (&self.account, self.address, self.outside_admin_networks)
+        else {
+            return Ok(());
+        };
+        tracing::warn!(target: "security", actor = %account.name, from = %address, "request denied: the address is not in admin.networks");
+        Err(admin_networks::denied(address))
     }
 
     /// Fails unless the caller has the permission `need`.
@@ -114,6 +145,7 @@ impl Caller {
         if need.is_granted_by(self.rights) {
             return Ok(());
         }
+        self.check_admin_networks()?;
         let actor = match &self.account {
             Some(account) => format!("{} ({})", account.name, account.id.0),
             None => "command line".to_owned(),

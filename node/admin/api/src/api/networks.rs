@@ -7,7 +7,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 use posthouse_directory::{Change, NetworkGroup, network_group_names};
 
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+use crate::{Caller, HttpContext, Input, Problem, admin_networks, problem::PathParams, validate};
 
 /// Checks that a list of networks is well-formed and that all groups in it exist.
 pub(super) fn check(context: &HttpContext, networks: &str) -> Result<(), Problem> {
@@ -55,6 +55,7 @@ async fn put_networks(
     }
     let networks = validate::line("networks", &input.networks)?;
     check(&context, &networks)?;
+    admin_networks::check_new_group(&context.directory, &caller, &name, &networks)?;
     let description = validate::line("description", &input.description)?;
     let group = NetworkGroup { networks, description };
     context.directory.change(caller.actor, Change::put(name.clone(), &group)).await?;

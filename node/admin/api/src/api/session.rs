@@ -79,6 +79,11 @@ pub(crate) struct WhoAmI {
     public: bool,
     /// Whether the caller may search the archive.
     searches_archive: bool,
+    /// The caller's IP address as the node sees it; null for the local command line.
+    address: Option<String>,
+    /// Whether the account has administrative or archive search rights that do not apply, because
+    /// the setting `admin.networks` does not include the caller's IP address.
+    outside_admin_networks: bool,
 }
 
 pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
@@ -99,9 +104,12 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
         host: context.host.clone(),
         idle_seconds: limits.and_then(|limits| limits.idle).map(|idle| idle.as_secs()),
         public: caller.computer == DeviceKind::Public,
-        searches_archive: account.is_some_and(|one| {
-            posthouse_archive::SearchRight::for_account(&context.directory, one.id).is_some()
-        }),
+        searches_archive: !caller.outside_admin_networks
+            && account.is_some_and(|one| {
+                posthouse_archive::SearchRight::for_account(&context.directory, one.id).is_some()
+            }),
+        address: caller.address.map(|address| address.to_string()),
+        outside_admin_networks: caller.outside_admin_networks,
     }
 }
 
@@ -213,9 +221,13 @@ pub(crate) async fn start_session(
     }
     let cookie =
         new_cookie(context, &identity, seat).await.map_err(|reason| login_error(&reason))?;
-    let caller = Caller { computer: seat.computer, ..Caller::from_identity(identity) };
+    let caller = Caller::from_identity(context, identity, seat.address);
+    let caller = Caller { computer: seat.computer, ..caller };
     if caller.rights > Rights::None {
         let text = format!("signed in as an administrator from {}", seat.address);
+        audit(context, &caller, text).await?;
+    } else if caller.outside_admin_networks {
+        let text = format!("signed in without administrative rights from {}", seat.address);
         audit(context, &caller, text).await?;
     }
     Ok(([(header::SET_COOKIE, cookie)], Json(view(context, &caller))).into_response())

@@ -11,7 +11,7 @@ use posthouse_directory::{
 use serde_json::Value;
 
 use super::tls;
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
+use crate::{Caller, HttpContext, Input, Problem, admin_networks, problem::PathParams};
 
 fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     let (kind, min, max) = match spec.kind {
@@ -60,6 +60,11 @@ async fn set_setting(
     let value = (!input.value.is_null()).then(|| input.value.to_string());
     if let Some(value) = &value {
         spec.validate(value).map_err(|problem| Problem::invalid("value", problem))?;
+    }
+    if spec.name == key::ADMIN_NETWORKS {
+        let list = input.value.as_str().unwrap_or_default();
+        super::networks::check(&context, list).map_err(|problem| problem.field("value"))?;
+        admin_networks::check_new_list(&context.directory, &caller, list)?;
     }
     let change = Change::Set(SettingChange { name: spec.name.to_owned(), value });
     context.directory.change(caller.actor.clone(), change).await?;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod access;
+mod admin_networks;
 mod administration;
 mod calendars;
 mod cluster;

@@ -62,6 +62,14 @@ pub(super) fn reset_password(data: &Path) -> Result<()> {
     run_command(data, &["user", "password", &name]).map(drop)
 }
 
+/// Lifts the restriction of administration to networks, for administrators who are locked out.
+pub(super) fn reset_admin_networks(data: &Path) -> Result<()> {
+    if !terminal::confirm("Allow administration from all networks", false)? {
+        return Ok(());
+    }
+    run_command(data, &["setting", "reset", "admin.networks"]).map(drop)
+}
+
 /// Runs an action while the node is stopped, and restarts the node whatever the outcome. A result
 /// of false means that the action failed and has printed the reason.
 fn with_node_stopped(action: impl FnOnce() -> Result<bool>) -> Result<bool> {

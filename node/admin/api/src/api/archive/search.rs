@@ -81,6 +81,7 @@ pub(crate) fn authorize_search(
     caller: &Caller,
     by: Option<&str>,
 ) -> Result<ArchiveSearcher, Problem> {
+    caller.check_admin_networks()?;
     let account = match (&caller.account, by) {
         (Some(account), _) => Some(account.id).filter(|_| !caller.uses_app_password),
         (None, Some(name)) => Some(find_user(context, "by", name)?),
