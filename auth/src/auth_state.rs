@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use crate::{
     AuthError, AuthOptions, CredentialId, FailureRecord, Identity, LoginOrigin, Mechanism,
     blocking_pool::BlockingPool,
+    connection_registry::ConnectionRegistry,
     context::AuthContext,
     directory_access::DirectoryAccess,
     error::escaped,
@@ -101,6 +102,7 @@ pub(crate) struct AuthState {
     pub(crate) hasher: Arc<Argon2Hasher>,
     pub(crate) lockout: Lockout,
     pub(crate) sessions: SessionStore,
+    pub(crate) connections: ConnectionRegistry,
     pub(crate) failures: Arc<FailureLog>,
     /// Limits how often the last use of an app password is written to the directory.
     pub(crate) app_password_uses: HourlyThrottle<CredentialId>,
@@ -163,6 +165,7 @@ impl AuthState {
         let directories = ExternalDirectories::new(ctx.clone(), keytabs.clone(), kdc_pool.clone());
         Ok(Self {
             lockout: Lockout::new(directory.clone()),
+            connections: ConnectionRegistry::default(),
             sessions: SessionStore::new(directory.clone()),
             failures: Arc::default(),
             app_password_uses: HourlyThrottle::default(),

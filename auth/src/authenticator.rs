@@ -2,6 +2,7 @@
 
 mod administration;
 mod certificates;
+mod connections;
 
 use std::{
     net::IpAddr,

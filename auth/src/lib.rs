@@ -17,6 +17,7 @@ mod auth_state;
 mod authenticator;
 mod blocking_pool;
 mod connection_limiter;
+mod connection_registry;
 mod context;
 mod credential;
 mod credentials;
@@ -53,6 +54,7 @@ pub use authenticator::Authenticator;
 pub use connection_limiter::{
     ConnectionLimitError, ConnectionLimiter, ConnectionPermit, client_network,
 };
+pub use connection_registry::{ConnectionInfo, ConnectionRegistry, RegisteredConnection};
 pub use context::AuthOptions;
 pub use credential::CredentialId;
 pub use credentials::{NewPassword, PasswordChangeError};
@@ -73,7 +75,7 @@ pub use state::{
     failures::FailureRecord,
     last_login::LastLogin,
     password_record::PasswordState,
-    sessions::{DeviceKind, SessionClient, SessionTimeouts},
+    sessions::{DeviceKind, SessionClient, SessionTimeouts, WebSessionId, WebSessionInfo},
 };
 pub use tls::{
     CertificateInfo, ClientChain, HandshakeFailure, HandshakeFailureCause, PemPair, ServerTls,

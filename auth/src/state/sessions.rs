@@ -6,6 +6,7 @@
 //! that node restarts. The same applies while the disk is full, so that an administrator can sign
 //! in and see the problem.
 
+mod listing;
 mod local;
 mod policy;
 
@@ -20,6 +21,7 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use crate::{directory_access::DirectoryAccess, grant::SessionGrant};
+pub use listing::{WebSessionId, WebSessionInfo};
 use local::{ExpiringMap, TokenHash};
 pub use policy::{DeviceKind, SessionClient, SessionTimeouts};
 
@@ -120,7 +122,7 @@ impl SessionStore {
         address: IpAddr,
         now: Timestamp,
     ) -> Option<(StoredSession, Option<Duration>)> {
-        let session = self.find(token, now)?;
+        let (session, idle) = self.find_unexpired(&hash(&decode(token)?), now)?;
         // A request from another network is rejected without ending the session, so the session
         // works again when the client returns to the network of its login.
         if self.directory.flag(key::WEB_SAME_NETWORK)
@@ -128,22 +130,36 @@ impl SessionStore {
         {
             return None;
         }
+        Some((session, idle))
+    }
+
+    /// Returns a session that has not timed out, and its idle timeout.
+    fn find_unexpired(
+        &self,
+        key: &TokenHash,
+        now: Timestamp,
+    ) -> Option<(StoredSession, Option<Duration>)> {
+        let session = self.find_by_hash(key, now)?;
         let domain = self.directory.account(session.grant.account)?.domain;
         let SessionTimeouts { length, idle } =
             SessionTimeouts::from_settings(&*self.directory, domain, session.device());
         let is_expired = session.begun.is_some_and(|begun| begun.after(length) <= now);
         let is_idle = idle.is_some_and(|idle| {
-            let last = self.last_use(token, &session, now);
+            let last = self.last_use(key, &session, now);
             last.is_some_and(|last| last.after(idle + idle / WRITES_PER_IDLE_TIMEOUT) <= now)
         });
         (!is_expired && !is_idle).then_some((session, idle))
     }
 
-    fn last_use(&self, token: &str, session: &StoredSession, now: Timestamp) -> Option<Timestamp> {
-        let key = hash(&decode(token)?);
-        let replicated = self.directory.ephemeral(LAST_USE_SPACE, &key);
+    fn last_use(
+        &self,
+        key: &TokenHash,
+        session: &StoredSession,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
+        let replicated = self.directory.ephemeral(LAST_USE_SPACE, key);
         let replicated = replicated.and_then(|value| serde_json::from_slice(&value).ok());
-        session.begun.max(replicated).max(self.used.lock().get(&key, now))
+        session.begun.max(replicated).max(self.used.lock().get(key, now))
     }
 
     /// Records activity in a valid session, unless activity was recorded recently.
@@ -153,13 +169,14 @@ impl SessionStore {
         else {
             return;
         };
+        let key = hash(&plain);
         if self
-            .last_use(token, &session, now)
+            .last_use(&key, &session, now)
             .is_some_and(|last| now < last.after(idle / WRITES_PER_IDLE_TIMEOUT))
         {
             return;
         }
-        let (key, expires) = (hash(&plain), now.after(self.max_lifetime()));
+        let expires = now.after(self.max_lifetime());
         self.used.lock().put(key, now, expires, now);
         let (value, account) = (serde_json::to_vec(&now).ok(), session.grant.account);
         if let Err(error) = self.put((LAST_USE_SPACE, &key), value, expires, account).await {
@@ -172,22 +189,32 @@ impl SessionStore {
     }
 
     fn find(&self, token: &str, now: Timestamp) -> Option<StoredSession> {
-        let key = hash(&decode(token)?);
-        if self.pending_revocations.lock().get(&key, now).is_some() {
+        self.find_by_hash(&hash(&decode(token)?), now)
+    }
+
+    fn find_by_hash(&self, key: &TokenHash, now: Timestamp) -> Option<StoredSession> {
+        if self.pending_revocations.lock().get(key, now).is_some() {
             return None;
         }
-        let own = self.own.lock().get(&key, now);
-        let value = own.or_else(|| self.directory.ephemeral(SPACE, &key))?;
+        let own = self.own.lock().get(key, now);
+        let value = own.or_else(|| self.directory.ephemeral(SPACE, key))?;
         serde_json::from_slice(&value).ok()
     }
 
     /// Ends a session. It always ends on this node, and an error means that the other nodes have
     /// not been informed yet.
     pub(crate) async fn end(&self, token: &str, now: Timestamp) -> Result<(), ChangeError> {
-        let (Some(plain), Some(session)) = (decode(token), self.find(token, now)) else {
-            return Ok(());
-        };
-        let key = hash(&plain);
+        let Some(token) = decode(token) else { return Ok(()) };
+        self.end_by_hash(hash(&token), now).await
+    }
+
+    /// Works like [`SessionStore::end`], for a caller that does not have the token.
+    pub(crate) async fn end_by_hash(
+        &self,
+        key: TokenHash,
+        now: Timestamp,
+    ) -> Result<(), ChangeError> {
+        let Some(session) = self.find_by_hash(&key, now) else { return Ok(()) };
         self.own.lock().remove(&key);
         let account = session.grant.account;
         if self.directory.ephemeral(SPACE, &key).is_none() {
