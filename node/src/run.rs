@@ -12,6 +12,7 @@ mod machine_accounts;
 mod mail;
 mod mailbox_provisioner;
 mod metrics;
+mod quota_warnings;
 mod remote_images;
 mod scrubber;
 mod services;

@@ -24,7 +24,7 @@ use super::{
     backups::BackupService,
     dkim_keys, etrn,
     listeners::{Listeners, local_addresses, write_address_file},
-    machine_accounts, mailbox_provisioner, scrubber, signals,
+    machine_accounts, mailbox_provisioner, quota_warnings, scrubber, signals,
     tasks::ServiceTasks,
 };
 use crate::{logging, start::OpenNode};
@@ -129,6 +129,7 @@ fn start_jobs(node: &NodeResources<'_>, components: &ServiceComponents, tasks: &
     tasks.spawn(logging::forward_to_syslog(node.config.host.clone(), server, stop.clone()));
     tasks.spawn(mail.clone().check_dns_daily(stop.clone()));
     tasks.spawn(dkim_keys::run(parts.clone(), queue.clone(), stop.clone()));
+    tasks.spawn_interruptible(quota_warnings::run(parts.clone(), mta.clone()));
     tasks.spawn(etrn::run(parts.clone(), mta.clone(), stop.clone()));
     tasks.spawn_interruptible(alerts::run(parts.clone(), node.tls.clone(), mta.clone()));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);

@@ -21,6 +21,7 @@ mod send_as;
 mod split_domain;
 mod submit;
 mod transform;
+mod user_notification;
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,0 +1,46 @@
+//! Sends the server's own notifications to users.
+
+use posthouse_directory::Account;
+use posthouse_smtp_proto::Address;
+use posthouse_store::{
+    DeliveryId, Envelope, LocalRecipient, MailboxId, Message, Request, Response,
+};
+
+use super::Mta;
+use crate::message::Notification;
+
+impl Mta {
+    /// Delivers a notification to a user's inbox, bypassing forwarding and mail rules. A mailbox
+    /// receives each `delivery` once, however often and from whichever node it is sent.
+    pub async fn notify_user(
+        &self,
+        account: &Account,
+        delivery: DeliveryId,
+        subject: &str,
+        text: &str,
+    ) -> Result<(), String> {
+        let to = self.directory.address_of(account).ok_or("the user has no address")?;
+        let from = Address::postmaster(&self.directory.cluster_name()).to_string();
+        let (id, at) = (delivery.0, self.env.clock.now());
+        let message =
+            Notification { host: &self.host, id, at, from: &from, to: &to, subject, text }.build();
+        let envelope = Envelope {
+            sender: String::new(),
+            envelope_id: None,
+            return_full: false,
+            eight_bit: true,
+            utf8: false,
+        };
+        let request = Request::DeliverOnce {
+            delivery,
+            envelope,
+            local: vec![LocalRecipient { mailbox: MailboxId(account.id.0), address: to }],
+            relay: Vec::new(),
+            message: Message(message.into()),
+        };
+        match self.stores.request(request).await.map_err(|error| error.to_string())? {
+            Response::Refused(refusal) => Err(refusal.to_string()),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Warns users by email when their mailbox is almost full. Each node checks the mailboxes of the
+//! stores that it leads.
+//!
+//! An expiring directory entry spaces the warnings a week apart. If a node fails between the
+//! delivery and that entry, the store discards the repeated warning by its delivery id.
+
+use std::{sync::Arc, time::Duration};
+
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{Account, Actor, Change};
+use posthouse_jobs::Job;
+use posthouse_mta::Mta;
+use posthouse_provisioning::NodeState;
+use posthouse_store::{DeliveryId, MailboxId, Quota, Request, Response, Usage};
+use ring::digest::{SHA256, digest};
+
+const FIRST_CHECK_DELAY: Duration = Duration::from_secs(60);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
+const WARNING_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
+const THRESHOLD_PERCENT: u64 = 90;
+/// The ephemeral space in the directory that records who was warned recently.
+const WARNED_SPACE: &str = "quota-warning";
+const SUBJECT: &str = "Your mailbox is almost full";
+
+/// Runs until the future is dropped.
+pub(super) async fn run(parts: NodeState, mail: Arc<Mta>) {
+    let mut job = Job::every(CHECK_INTERVAL, &parts.env).start_after(FIRST_CHECK_DELAY);
+    while job.next_run().await {
+        check_mailboxes(&parts, &mail, parts.env.clock.now()).await;
+    }
+}
+
+async fn check_mailboxes(parts: &NodeState, mail: &Mta, now: Timestamp) {
+    let led = parts.stores.led_stores();
+    for account in parts.directory.users() {
+        // Most users need no request, so a large directory would otherwise occupy the thread.
+        tokio::task::yield_now().await;
+        let is_due = account.state.is_in_use()
+            && parts.directory.quota(&account) != (None, None)
+            && led.contains(&parts.stores.store_of(MailboxId(account.id.0)))
+            && parts.directory.ephemeral(WARNED_SPACE, account.id.0.as_bytes()).is_none();
+        if is_due && let Err(error) = check_mailbox(parts, mail, &account, now).await {
+            tracing::info!(target: "operation", user = ?account.name, %error,
+                "cannot complete the quota check; will retry");
+        }
+    }
+}
+
+async fn check_mailbox(
+    parts: &NodeState,
+    mail: &Mta,
+    account: &Account,
+    now: Timestamp,
+) -> Result<(), String> {
+    let response = parts.stores.request(Request::Quota { mailbox: MailboxId(account.id.0) }).await;
+    let Response::Quota { quota, usage } = response.map_err(|error| error.to_string())? else {
+        return Ok(());
+    };
+    let Some(text) = warning_text(quota, usage) else { return Ok(()) };
+    mail.notify_user(account, delivery_id(account, now), SUBJECT, &text).await?;
+    tracing::info!(target: "operation", user = ?account.name, "quota warning sent");
+    let change = Change::PutEphemeral {
+        space: WARNED_SPACE.to_owned(),
+        key: account.id.0.as_bytes().to_vec(),
+        value: Some(Vec::new()),
+        expires: now.after(WARNING_INTERVAL),
+        only_new: false,
+    };
+    let recorded = parts.directory.change(Actor::System("quota warnings".into()), change).await;
+    recorded.map_err(|error| error.to_string())
+}
+
+/// Returns an id that every node derives for the same user and week.
+fn delivery_id(account: &Account, now: Timestamp) -> DeliveryId {
+    let week = now.0 / 1000 / WARNING_INTERVAL.as_secs();
+    let hash = digest(&SHA256, format!("quota warning {} {week}", account.id.0).as_bytes());
+    DeliveryId(hash.as_ref().iter().take(16).fold(0_u128, |id, byte| (id << 8) | u128::from(*byte)))
+}
+
+/// Returns the warning, or `None` if the mailbox is below the threshold or has no room for it.
+fn warning_text(quota: Quota, usage: Usage) -> Option<String> {
+    let percent = |used: u64, limit: Option<u64>| used.saturating_mul(100).checked_div(limit?);
+    let (by_size, by_count) =
+        (percent(usage.bytes, quota.bytes), percent(usage.items, quota.items));
+    let full = by_size.max(by_count).filter(|full| (THRESHOLD_PERCENT..100).contains(full))?;
+    let detail = if by_size >= by_count {
+        let mebibytes = |bytes: u64| bytes as f64 / f64::from(1 << 20);
+        format!("{:.1} of {:.1} MiB", mebibytes(usage.bytes), mebibytes(quota.bytes?))
+    } else {
+        format!("{} of {} items", usage.items, quota.items?)
+    };
+    Some(format!(
+        "Your mailbox is {full}% full ({detail}). When it is full, you cannot receive mail.\n\n\
+         Delete messages that you no longer need and empty the Trash and Junk folders, or ask \
+         your administrator for a larger quota.\n"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_auth::ServerTls;
+    use posthouse_directory::AccountKind;
+    use posthouse_store::{Flags, Message, NewItem};
+
+    use super::*;
+    use crate::run::testing;
+
+    #[test]
+    fn warning_starts_at_90_percent_of_either_limit() {
+        let quota = Quota { bytes: Some(100 << 20), items: Some(1000) };
+        let text = |bytes, items| warning_text(quota, Usage { bytes, items });
+        assert_eq!(text((90 << 20) - 1, 899), None);
+        assert!(text(90 << 20, 1).unwrap().contains("90% full (90.0 of 100.0 MiB)"));
+        assert!(text(1, 950).unwrap().contains("95% full (950 of 1000 items)"));
+        assert_eq!(text(100 << 20, 1), None, "a full mailbox would reject the warning");
+        assert_eq!(warning_text(Quota::default(), Usage { bytes: 1 << 40, items: 1 }), None);
+    }
+
+    async fn change(parts: &NodeState, change: Change) {
+        parts.directory.change(Actor::System("test".into()), change).await.unwrap();
+    }
+
+    async fn set_quota(parts: &NodeState, account: &Account, bytes: u64) {
+        let mut changed = account.clone();
+        let AccountKind::User(user) = &mut changed.kind else { panic!("not a user") };
+        user.quota_bytes = Some(bytes);
+        change(parts, Change::PutAccount(Box::new(changed))).await;
+        let quota = Quota { bytes: Some(bytes), items: None };
+        let mailbox = MailboxId(account.id.0);
+        parts.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+    }
+
+    async fn append(parts: &NodeState, mailbox: MailboxId, size: usize) {
+        let message = Message(format!("Subject: x\r\n\r\n{}", "x".repeat(size)).into());
+        let item = NewItem { message, flags: Flags::default(), received: Timestamp(1) };
+        let request = Request::Append { mailbox, folder: "INBOX".into(), messages: vec![item] };
+        parts.stores.request(request).await.unwrap();
+    }
+
+    /// Runs the check at the time `now`, and returns the number of messages in the mailbox.
+    async fn check(parts: &NodeState, mailbox: MailboxId, now: Timestamp) -> u64 {
+        let (chain, key) = testing::certificate(&["mail.example.test"], 1, 90);
+        let mail = Mta::new(
+            parts.stores.clone(),
+            parts.directory.clone(),
+            parts.auth.clone(),
+            ServerTls::new(chain.as_bytes(), key.as_bytes()).unwrap(),
+            "mail.example.test".into(),
+            parts.env.clone(),
+        );
+        // A write returns only after the store has elected this node.
+        let subscribe = Request::Subscribe { mailbox, name: "INBOX".into(), subscribed: true };
+        parts.stores.request(subscribe).await.unwrap();
+        check_mailboxes(parts, &mail, now).await;
+        match parts.stores.request(Request::Quota { mailbox }).await.unwrap() {
+            Response::Quota { usage, .. } => usage.items,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn user_is_warned_once_a_week_even_after_a_restart() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mailbox, now) = {
+            let open = testing::node(folder.path()).await;
+            let parts = &open.parts;
+            let account = parts.directory.user_by_login("admin").unwrap();
+            let (mailbox, now) = (MailboxId(account.id.0), parts.env.clock.now());
+            set_quota(parts, &account, 100_000).await;
+            append(parts, mailbox, 85_000).await;
+            assert_eq!(check(parts, mailbox, now).await, 1, "85% is below the threshold");
+            append(parts, mailbox, 6_000).await;
+            assert_eq!(check(parts, mailbox, now).await, 3);
+            open.node.shutdown().await.unwrap();
+            (mailbox, now)
+        };
+
+        let next_week = now.after(WARNING_INTERVAL);
+        let open = testing::node(folder.path()).await;
+        let parts = &open.parts;
+        let _ = parts.directory.group().read_barrier().await;
+        assert_eq!(check(parts, mailbox, next_week).await, 3, "the entry has not expired");
+        let remove_entry = || Change::PutEphemeral {
+            space: WARNED_SPACE.to_owned(),
+            key: mailbox.0.as_bytes().to_vec(),
+            value: None,
+            expires: now,
+            only_new: false,
+        };
+        change(parts, remove_entry()).await;
+        assert_eq!(check(parts, mailbox, now).await, 3, "the store discards the duplicate");
+        change(parts, remove_entry()).await;
+        assert_eq!(check(parts, mailbox, next_week).await, 4);
+        open.node.shutdown().await.unwrap();
+    }
+}
