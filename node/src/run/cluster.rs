@@ -5,6 +5,7 @@
 mod api;
 mod archive;
 mod ca;
+mod connections;
 mod controller;
 mod expiry;
 mod group_state;

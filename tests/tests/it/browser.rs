@@ -87,6 +87,16 @@ fn the_archive_is_set_up_and_searched_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn web_ui_lists_and_disconnects_clients() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("connections.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_IMAPS", node.port("imaps").to_string());
+    run(&mut command, "connections")
+}
+
+#[test]
 fn user_manages_own_account_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -20,6 +20,7 @@ mod certificate_orders;
 mod certificates;
 mod cli;
 mod cluster;
+mod connections;
 mod conversations;
 mod crate_directions;
 mod directory_server;

@@ -14,6 +14,7 @@ mod backups;
 mod calendars;
 mod client_certificates;
 mod cluster;
+mod connections;
 mod contacts;
 mod credentials;
 mod domain_join;
@@ -70,6 +71,9 @@ pub use cluster::{
     ClusterOutcome, ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView,
     InviteInput, InviteState, InviteView, MembershipChange, MoveState, MoveView, NewInvite,
     OrderInput, PlannedAction, WaitingNode,
+};
+pub use connections::{
+    ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView, DisconnectOutcome,
 };
 pub use contacts::{ContactInput, ContactPage, ContactView};
 pub use credentials::{

@@ -11,6 +11,7 @@ mod bootstrap;
 mod calendars;
 mod client_certificates;
 mod cluster;
+mod connections;
 mod contacts;
 mod credentials;
 mod demo;
@@ -76,6 +77,7 @@ use crate::{HttpContext, access, operation};
 pub(crate) use archive::authorize_search;
 pub(crate) use bootstrap::BootstrapData;
 pub(crate) use cluster::check_writable;
+pub use connections::NodeConnections;
 #[doc(hidden)]
 pub use imports::fuzz_table;
 pub use login_failures::newest_failures;

@@ -20,6 +20,7 @@ mod problem;
 mod validate;
 mod web_ui;
 
+pub use api::NodeConnections;
 #[doc(hidden)]
 pub use api::fuzz_table;
 pub use api::{

@@ -8,7 +8,7 @@ use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
     CliSession, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
-    contacts, demo, directory, domains, etrn, export, groups, log, mail, migration,
+    connections, contacts, demo, directory, domains, etrn, export, groups, log, mail, migration,
     networks_and_times, queue, recover, recoverable_items, relay, resolve, resources,
     retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing, sources, status,
     stores, templates, users,
@@ -94,6 +94,9 @@ pub enum ApiCommand {
     /// Manage the outbound mail queue.
     #[command(subcommand)]
     Queue(queue::QueueCommand),
+    /// List and disconnect the client connections and web sessions of all nodes.
+    #[command(subcommand)]
+    Connection(connections::ConnectionCommand),
     /// Track messages: show what happened to them, and why.
     Message(mail::MessageArguments),
     /// Compare the DNS records that a domain needs with the published ones.
@@ -191,6 +194,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Certificate(command) => certificate::certificate(&session()?, command).await,
         ApiCommand::Queue(command) => queue::queue(&session()?, command).await,
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
+        ApiCommand::Connection(command) => connections::connection(&session()?, command).await,
         ApiCommand::Dns { domain } => mail::dns(&session()?, domain).await,
         ApiCommand::Sender(command) => mail::sender(&session()?, command).await,
         ApiCommand::Rules(command) => mail::rules(&session()?, command).await,

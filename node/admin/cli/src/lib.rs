@@ -36,6 +36,7 @@ mod cluster_invites;
 mod cluster_operation;
 mod cluster_status;
 mod command;
+mod connections;
 mod contacts;
 mod credentials;
 mod demo;

@@ -144,10 +144,11 @@ pub async fn serve(
         Listener { socket: listener, protocol: "LDAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
     let handler = |socket, peer| {
         let permit = admit(&context, peer);
-        let (context, stop) = (context.clone(), stop.child_token());
+        let (context, stop) = (context.clone(), stop.clone());
         async move {
             let Some(permit) = permit else { return };
-            let reason = Connection::new(context, peer, stop, permit).run(socket, mode).await;
+            let registered = context.authenticator.register_connection("LDAP", peer, &stop);
+            let reason = Connection::new(context, peer, permit, registered).run(socket, mode).await;
             tracing::debug!(target: "debug", address = %peer.ip(), "LDAP connection closed: {reason}");
         }
     };

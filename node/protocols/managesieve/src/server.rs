@@ -8,7 +8,7 @@ use std::{
 
 use posthouse_auth::{
     Authenticator, Base64Driver, Base64Step, ConnectionLimiter, ConnectionPermit, Identity,
-    LoginOrigin, SaslProfile, ServerTls, Service, SessionWatch,
+    LoginOrigin, RegisteredConnection, SaslProfile, ServerTls, Service, SessionWatch,
 };
 use posthouse_directory::{Actor, Change, Directory, key};
 use posthouse_filter::rules::{extensions, scripts};
@@ -63,6 +63,7 @@ struct ManageSieveConnection {
     authenticated: Option<(Identity, SessionWatch)>,
     failures: u32,
     permit: ConnectionPermit,
+    registered: RegisteredConnection,
 }
 
 /// Accepts connections until `stop` is cancelled.
@@ -74,14 +75,20 @@ pub async fn serve(
     let listener =
         Listener { socket: listener, protocol: "ManageSieve", shutdown_timeout: SHUTDOWN_TIMEOUT };
     let handler = |stream, peer: SocketAddr| {
-        let connection = handle_connection(stream, peer.ip(), context.clone());
-        let stop = stop.clone();
+        let registered = context.auth.register_connection("ManageSieve", peer, &stop);
+        let stop = registered.stop_token();
+        let connection = handle_connection(stream, peer.ip(), context.clone(), registered);
         async move { stop.run_until_cancelled(connection).await.unwrap_or_default() }
     };
     listener.run(&stop, handler).await;
 }
 
-async fn handle_connection(stream: TcpStream, address: IpAddr, context: Arc<ManageSieveContext>) {
+async fn handle_connection(
+    stream: TcpStream,
+    address: IpAddr,
+    context: Arc<ManageSieveContext>,
+    registered: RegisteredConnection,
+) {
     let limit = |name| context.directory.integer(name);
     let (total, per_address) = (limit(key::SESSIONS_TOTAL), limit(key::SESSIONS_PER_ADDRESS));
     let permit = match context.limiter.try_acquire(address, total, per_address) {
@@ -101,6 +108,7 @@ async fn handle_connection(stream: TcpStream, address: IpAddr, context: Arc<Mana
         authenticated: None,
         failures: 0,
         permit,
+        registered,
     };
     let _ = connection.run().await;
 }
@@ -144,6 +152,7 @@ impl ManageSieveConnection {
                 }
                 "UNAUTHENTICATE" if self.authenticated.is_some() => {
                     self.authenticated = None;
+                    self.registered.set_user(None);
                     self.send("OK\r\n").await?;
                 }
                 _ => self.handle_script_command(&tokens).await?,
@@ -228,6 +237,7 @@ impl ManageSieveConnection {
             Ok(Ok((stream, facts))) => {
                 self.io = Some(Box::new(stream));
                 self.origin = self.origin.clone().with_tls(facts);
+                self.registered.set_tls();
                 self.send_capabilities().await
             }
             _ => Err(ClosedError),
@@ -275,6 +285,7 @@ impl ManageSieveConnection {
         let session_watch = self.context.auth.watch_session(&identity, &self.origin);
         tracing::info!(target: "security", account = ?identity.account.id.0, address = %self.origin.address,
             mechanism = ?identity.mechanism, "ManageSieve login succeeded");
+        self.registered.set_user(Some(identity.account.id));
         self.authenticated = Some((identity, session_watch));
         self.send(&format!("OK{data}\r\n")).await
     }

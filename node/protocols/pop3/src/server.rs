@@ -116,9 +116,10 @@ async fn handle_connection(
         }
     };
     metrics::counter!("posthouse_pop3_connections_total").increment(1);
-    let (address, context) = (peer.ip(), context.clone());
-    if let Some(mut connection) = Pop3Connection::open(stream, address, mode, context, permit).await
-    {
+    let registered = context.services.auth.register_connection("POP3", peer, &stop);
+    let (stop, context) = (registered.stop_token(), context.clone());
+    let opened = Pop3Connection::open(stream, peer.ip(), mode, context, permit, registered).await;
+    if let Some(mut connection) = opened {
         let _ = connection.run(&stop).await;
         connection.close().await;
     }

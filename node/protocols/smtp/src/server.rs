@@ -92,7 +92,8 @@ pub async fn serve(
             match permit {
                 Ok(permit) => {
                     metrics::counter!("posthouse_smtp_connections_total").increment(1);
-                    connection::run(stream, mode, context, stop, permit).await;
+                    let registered = context.mta.auth().register_connection("SMTP", peer, &stop);
+                    connection::run(stream, mode, context, permit, registered).await;
                 }
                 Err(refused) => {
                     context.mta.track_refused_connection(address);

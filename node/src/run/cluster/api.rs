@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_api::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterStatus, FailureList, InviteState, InviteView, MoveView,
-    NewInvite,
+    ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList, ConnectionSearch,
+    DisconnectOutcome, FailureList, InviteState, InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
@@ -166,6 +166,16 @@ impl ClusterControl for ClusterApi {
                 disk_full: cluster.peer_status(node.id).map(|status| status.is_disk_full()),
             })
             .collect()
+    }
+
+    fn connections(&self, search: ConnectionSearch) -> BoxFuture<ConnectionList> {
+        let cluster = self.0.clone();
+        Box::pin(async move { cluster.peer_connections(search).await })
+    }
+
+    fn disconnect(&self, id: String) -> BoxFuture<DisconnectOutcome> {
+        let cluster = self.0.clone();
+        Box::pin(async move { cluster.disconnect_on_peers(id).await })
     }
 
     fn failures(&self, name: Option<String>, limit: usize) -> BoxFuture<FailureList> {

@@ -103,7 +103,7 @@ impl Cluster {
 
     /// Sends a request to all other nodes. Returns the combined results and the host names of the
     /// nodes that did not respond.
-    async fn query_peers<T: DeserializeOwned>(
+    pub(super) async fn query_peers<T: DeserializeOwned>(
         &self,
         request: &NodeRequest,
     ) -> (Vec<T>, Vec<String>) {

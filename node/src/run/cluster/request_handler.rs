@@ -43,6 +43,8 @@ impl RequestHandler for NodeRequestHandler {
                     let response = cluster.parts.auth.handle_netlogon_request(&request).await;
                     response.map(Bytes::from)
                 }
+                NodeRequest::Connections(search) => cluster.local_connections(&search),
+                NodeRequest::Disconnect(id) => cluster.disconnect_locally(&id).await,
                 NodeRequest::Failures { name, limit } => {
                     cluster.local_login_failures(name.as_deref(), limit)
                 }

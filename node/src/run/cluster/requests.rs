@@ -58,6 +58,10 @@ pub(super) enum NodeRequest {
     },
     /// Searches the node's recent log lines.
     Log(posthouse_api_types::LogSearch),
+    /// Returns the node's client connections.
+    Connections(posthouse_api_types::ConnectionSearch),
+    /// Ends the connection or web session with this ID, if the node knows it.
+    Disconnect(String),
 }
 
 impl Cluster {

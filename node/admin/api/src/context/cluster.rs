@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, FailureList, InviteView, MoveView,
-    NewInvite,
+    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList, ConnectionSearch,
+    DisconnectOutcome, FailureList, InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
@@ -58,6 +58,18 @@ pub trait ClusterControl: Send + Sync {
     /// The health of all other members. The call uses cached reports and never blocks.
     fn peers(&self) -> Vec<PeerHealth> {
         Vec::new()
+    }
+
+    /// Returns the matching connections of the other nodes, and the nodes that did not respond.
+    fn connections(&self, search: ConnectionSearch) -> BoxFuture<ConnectionList> {
+        let _ = search;
+        Box::pin(std::future::ready(ConnectionList::default()))
+    }
+
+    /// Ends a connection or web session on all other nodes that know it.
+    fn disconnect(&self, id: String) -> BoxFuture<DisconnectOutcome> {
+        let _ = id;
+        Box::pin(std::future::ready(DisconnectOutcome { closed: true, silent: Vec::new() }))
     }
 
     /// Returns the newest failed logins recorded by the other nodes, at most `limit` per node and

@@ -6,6 +6,7 @@ mod admin_networks;
 mod administration;
 mod calendars;
 mod cluster;
+mod connections;
 mod devices;
 mod domain_isolation;
 mod mail_settings;

@@ -2,7 +2,9 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, SessionEndReason, SessionWatch};
+use posthouse_auth::{
+    ConnectionPermit, LoginOrigin, RegisteredConnection, Service, SessionEndReason, SessionWatch,
+};
 use posthouse_directory::{Share, key};
 use tokio::{
     net::TcpStream,
@@ -34,6 +36,7 @@ pub(super) struct ImapConnection {
     pub(super) session_watch: Option<SessionWatch>,
     pub(super) failed_logins: u32,
     pub(super) permit: ConnectionPermit,
+    pub(super) registered: RegisteredConnection,
     pub(super) idling: bool,
     bad_commands: u32,
     pub(super) opened_at: Instant,
@@ -48,6 +51,7 @@ impl ImapConnection {
         mode: TlsMode,
         context: Arc<ImapContext>,
         permit: ConnectionPermit,
+        registered: RegisteredConnection,
     ) -> Option<Self> {
         let local = stream.local_addr().ok().map(|local| local.ip());
         let mut transport = Transport::new(stream, context.timeouts);
@@ -55,6 +59,7 @@ impl ImapConnection {
         if mode == TlsMode::Implicit {
             let facts = transport.start_tls(&context.services.tls, address).await.ok()?;
             origin = origin.with_tls(facts);
+            registered.set_tls();
         }
         let source_url = context.services.source_url.clone();
         let facts = ServerInfo { source_url, ..ServerInfo::default() };
@@ -69,6 +74,7 @@ impl ImapConnection {
             session_watch: None,
             failed_logins: 0,
             permit,
+            registered,
             idling: false,
             bad_commands: 0,
             opened_at: Instant::now(),
@@ -242,7 +248,10 @@ impl ImapConnection {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {
-                    self.out.writer.untagged("BYE server shutting down");
+                    self.out.writer.untagged(match self.registered.is_disconnected() {
+                        true => "BYE disconnected by an administrator",
+                        false => "BYE server shutting down",
+                    });
                     return Ok(false);
                 }
                 reason = session_ended => {
@@ -351,6 +360,7 @@ impl ImapConnection {
         let facts = self.out.stream.start_tls(&tls, self.origin.address).await?;
         self.framer = Framer::default();
         self.origin = self.origin.clone().with_tls(facts);
+        self.registered.set_tls();
         Ok(true)
     }
 

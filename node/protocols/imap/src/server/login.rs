@@ -98,6 +98,7 @@ impl ImapConnection {
         }
         self.folder_watch = Some(self.context.notifier.watch(mailbox));
         self.session_watch = Some(self.context.services.auth.watch_session(identity, &self.origin));
+        self.registered.set_user(Some(identity.account.id));
         self.session.set_authenticated(mailbox);
         let user = identity.proxy_user.as_ref().unwrap_or(&identity.account);
         let name = self.context.services.directory.address_of(user);

@@ -10,8 +10,8 @@ use std::{
 use bytes::BytesMut;
 use ldap3_proto::proto::{LdapCompareRequest, LdapMsg, LdapResultCode as Code};
 use posthouse_auth::{
-    AuthError, ConnectionPermit, Identity, LoginOrigin, SaslDriver, Service, SessionWatch, Step,
-    TlsSessionInfo,
+    AuthError, ConnectionPermit, Identity, LoginOrigin, RegisteredConnection, SaslDriver, Service,
+    SessionWatch, Step, TlsSessionInfo,
 };
 use posthouse_directory::key;
 use tokio::{
@@ -56,7 +56,7 @@ pub(super) enum CloseReason {
     ReadTimeout,
     #[error("write timeout")]
     WriteTimeout,
-    #[error("the node is shutting down")]
+    #[error("the node is shutting down or an administrator disconnected the client")]
     Shutdown,
     #[error("plain text after StartTLS")]
     StartTlsInjection,
@@ -90,6 +90,7 @@ pub(super) struct Connection {
     /// Signals when the bound user's session is revoked.
     session_watch: Option<SessionWatch>,
     permit: ConnectionPermit,
+    registered: RegisteredConnection,
     searches: HashMap<i32, CancellationToken>,
     output: mpsc::Sender<SearchOutput>,
     results: mpsc::Receiver<SearchOutput>,
@@ -101,20 +102,21 @@ impl Connection {
     pub(super) fn new(
         context: Arc<LdapContext>,
         peer: SocketAddr,
-        stop: CancellationToken,
         permit: ConnectionPermit,
+        registered: RegisteredConnection,
     ) -> Self {
         let (output, results) = mpsc::channel(OUTPUT_QUEUE_LEN);
         Self {
             context,
             peer,
             local: None,
-            stop,
+            stop: registered.stop_token(),
             session: LdapSession::new(false),
             tls: None,
             sasl: SaslDriver::default(),
             session_watch: None,
             permit,
+            registered,
             searches: HashMap::new(),
             output,
             results,
@@ -163,6 +165,7 @@ impl Connection {
         };
         self.session.on_tls();
         self.tls = Some(facts);
+        self.registered.set_tls();
         Ok(stream)
     }
 
@@ -170,6 +173,9 @@ impl Connection {
     async fn send_disconnect_notice(&mut self, stream: &mut ClientStream, reason: &CloseReason) {
         let notice = match reason {
             CloseReason::Codec(error) => disconnect_notice(Code::ProtocolError, &error.to_string()),
+            CloseReason::Shutdown if self.registered.is_disconnected() => {
+                disconnect_notice(Code::Unavailable, "disconnected by an administrator")
+            }
             CloseReason::Shutdown => disconnect_notice(Code::Unavailable, "server shutting down"),
             CloseReason::SessionRevoked(cause) => {
                 disconnect_notice(Code::StrongerAuthRequired, cause.client_message())
@@ -241,15 +247,19 @@ impl Connection {
                 read = stream.read_buf(buffer) => match read {
                     Ok(0) => return CloseReason::ClientDisconnected.into(),
                     Ok(_) => {
-                        let was_bound = self.session.bound().is_some();
+                        let previous = self.session.bound().map(|bound| bound.account);
                         match self.on_bytes(stream, buffer).await {
                             Ok(0) => {}
                             Ok(_) => since = Instant::now(),
                             Err(next) => return next,
                         }
+                        let user = self.session.bound().map(|bound| bound.account);
+                        if user != previous {
+                            self.registered.set_user(user);
+                        }
                         // When a new bind resets the connection to anonymous, the timeout for
                         // completing a bind starts again.
-                        if was_bound && self.session.bound().is_none() {
+                        if previous.is_some() && user.is_none() {
                             unbound_since = Instant::now();
                         }
                         // The message timeout starts at the first byte, so trickling bytes does not

@@ -3,7 +3,9 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, SessionEndReason, SessionWatch};
+use posthouse_auth::{
+    ConnectionPermit, LoginOrigin, RegisteredConnection, Service, SessionEndReason, SessionWatch,
+};
 use posthouse_directory::{AccountId, key};
 use tokio::{
     net::TcpStream,
@@ -59,6 +61,7 @@ pub(super) struct Pop3Connection {
     pub(super) authenticated: Option<AuthenticatedState>,
     pub(super) failed_logins: u32,
     pub(super) permit: ConnectionPermit,
+    pub(super) registered: RegisteredConnection,
     bad_commands: u32,
     opened_at: Instant,
 }
@@ -71,6 +74,7 @@ impl Pop3Connection {
         mode: TlsMode,
         context: Arc<Pop3Context>,
         permit: ConnectionPermit,
+        registered: RegisteredConnection,
     ) -> Option<Self> {
         let local = stream.local_addr().ok().map(|local| local.ip());
         let transport = Transport::new(stream, context.timeouts);
@@ -84,6 +88,7 @@ impl Pop3Connection {
             authenticated: None,
             failed_logins: 0,
             permit,
+            registered,
             bad_commands: 0,
             opened_at: Instant::now(),
         };
@@ -257,6 +262,7 @@ impl Pop3Connection {
         let facts =
             self.out.stream.start_tls(&self.context.services.tls, self.origin.address).await?;
         self.origin = self.origin.clone().with_tls(facts);
+        self.registered.set_tls();
         Ok(())
     }
 }

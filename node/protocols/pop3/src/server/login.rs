@@ -102,6 +102,7 @@ impl Pop3Connection {
             return Ok(true);
         }
         let session_watch = self.context.services.auth.watch_session(identity, &self.origin);
+        self.registered.set_user(Some(account));
         self.authenticated = Some(AuthenticatedState { account, lock, session_watch });
         let user = identity.proxy_user.as_ref().unwrap_or(&identity.account);
         let name = self.context.services.directory.address_of(user);

@@ -40,6 +40,7 @@ impl SmtpConnection {
                     tracing::info!(target: "security", user = ?identity.account.name, %refused, "submission rejected");
                     return AuthStep::Failed(Reply::TooManyUserConnections);
                 }
+                self.registered.set_user(Some(identity.account.id));
                 self.auth_watch =
                     Some(self.context.mta.auth().watch_session(&identity, &self.origin()));
                 let acting = identity.proxy_user.as_ref().map(|person| person.id);

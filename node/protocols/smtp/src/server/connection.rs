@@ -4,8 +4,8 @@
 use std::{io, net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::{
-    ConnectionPermit, LoginOrigin, SaslDriver, ServerTls, Service, SessionEndReason, SessionWatch,
-    TlsSessionInfo,
+    ConnectionPermit, LoginOrigin, RegisteredConnection, SaslDriver, ServerTls, Service,
+    SessionEndReason, SessionWatch, TlsSessionInfo,
 };
 use posthouse_directory::key;
 use posthouse_mta::{Accepted, Peer, SenderKind};
@@ -37,6 +37,7 @@ pub(super) struct SmtpConnection {
     session: Session,
     reservation: MemoryReservation,
     pub(super) permit: ConnectionPermit,
+    pub(super) registered: RegisteredConnection,
 }
 
 /// A stream after the TLS handshake.
@@ -53,9 +54,10 @@ pub(super) async fn run(
     socket: TcpStream,
     mode: ListenerMode,
     context: Arc<SmtpContext>,
-    stop: CancellationToken,
     permit: ConnectionPermit,
+    registered: RegisteredConnection,
 ) {
+    let stop = registered.stop_token();
     let Ok(address) = socket.peer_addr().map(|peer| peer.ip().to_canonical()) else { return };
     let local = socket.local_addr().ok().map(|local| local.ip().to_canonical());
     let mut stream: Box<dyn Stream> = Box::new(socket);
@@ -63,6 +65,7 @@ pub(super) async fn run(
     if mode == ListenerMode::SubmissionTls {
         let Ok(secured) = handshake(stream, &context, address).await else { return };
         (stream, tls, facts) = (secured.stream, Some(secured.description), Some(secured.info));
+        registered.set_tls();
     }
     let peer = Peer { address, local, helo: String::new(), extended: false, tls };
     let reservation = MemoryReservation::new(context.budget.clone());
@@ -77,6 +80,7 @@ pub(super) async fn run(
         session,
         reservation,
         permit,
+        registered,
     };
     connection.update_mechanisms();
     if let Err(error) = connection.run_session(stream, stop).await {
@@ -198,6 +202,14 @@ impl SmtpConnection {
                 None => std::future::pending().await,
             }
         };
+        // Shutdown waits for a message that is being received, but an administrator's disconnect
+        // does not.
+        let stopped = async {
+            stop.cancelled().await;
+            if expects != ExpectedInput::Line && !self.registered.is_disconnected() {
+                std::future::pending::<()>().await;
+            }
+        };
         tokio::select! {
             read = stream.read(buffer) => read.map(Some),
             () = tokio::time::sleep_until(deadline) => {
@@ -208,7 +220,12 @@ impl SmtpConnection {
                 self.session.revoke(revocation_reply(&cause));
                 Ok(None)
             }
-            () = stop.cancelled(), if expects == ExpectedInput::Line => {
+            () = stopped => {
+                if expects != ExpectedInput::Line {
+                    // The incomplete message was neither stored nor acknowledged, so the client
+                    // will send it again.
+                    return Err(io::ErrorKind::ConnectionAborted.into());
+                }
                 self.session.stop();
                 Ok(None)
             }
@@ -245,6 +262,8 @@ impl SmtpConnection {
         (self.peer.tls, self.tls) = (Some(description), Some(info));
         self.sasl.cancel();
         self.auth_watch = None;
+        self.registered.set_tls();
+        self.registered.set_user(None);
         self.session.tls_started(Vec::new());
         self.update_mechanisms();
         Ok(stream)
