@@ -106,7 +106,9 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
     match command {
         Command::Run(run) => {
             logging::init(run.log_format, run.log_filter.as_deref())?;
-            crate::run::run(&data, &run).await
+            let outcome = crate::run::run(&data, &run).await;
+            logging::finish(outcome.as_ref().err());
+            outcome
         }
         Command::Setup(setup) => setup::setup(&data, setup).await,
         Command::Join(join) => crate::join::command(&data, join, json).await,

@@ -1,9 +1,14 @@
-//! Writes categorised log lines to standard error, as text or JSON.
+//! Writes categorised log lines to standard error, as text or JSON, and to files in the data
+//! directory.
 
 mod buffer;
+mod debug;
+mod files;
 mod syslog;
+mod writer;
 
 pub(crate) use buffer::LOG_BUFFER;
+pub(crate) use debug::{debug_topics, set_debug_topics};
 pub(crate) use syslog::forward_to_syslog;
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
@@ -38,7 +43,7 @@ fn filter(wanted: &str) -> anyhow::Result<EnvFilter> {
 
 /// Initialises logging. `filter` is a tracing filter such as `info,mail=debug`.
 pub(crate) fn init(format: LogFormat, filter: Option<&str>) -> anyhow::Result<()> {
-    let filter = self::filter(filter.unwrap_or(DEFAULT_FILTER))?;
+    let filter = debug::TopicFilter(self::filter(filter.unwrap_or(DEFAULT_FILTER))?);
     let registry = tracing_subscriber::registry().with(filter).with(buffer::LogBufferLayer);
     let writer = std::io::stderr;
     match format {
@@ -49,7 +54,28 @@ pub(crate) fn init(format: LogFormat, filter: Option<&str>) -> anyhow::Result<()
         }
         LogFormat::Json => registry.with(fmt::layer().json().with_writer(writer)).try_init()?,
     }
+    record_panics();
     Ok(())
+}
+
+/// Records where a panic occurred. Its message goes only to standard error, because it may quote
+/// mail.
+fn record_panics() {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        if let Some(location) = panic.location() {
+            LOG_BUFFER.record("error", "error", &format!("internal error (panic) at {location}"));
+        }
+        print(panic);
+    }));
+}
+
+/// Records the error that ends the process, if any, and waits briefly for the log files.
+pub(crate) fn finish(error: Option<&anyhow::Error>) {
+    if let Some(error) = error {
+        LOG_BUFFER.record("error", "error", &format!("the node has stopped: {error:#}"));
+    }
+    LOG_BUFFER.flush();
 }
 
 #[cfg(test)]

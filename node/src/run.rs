@@ -94,6 +94,9 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     let Some(open) = open_or_set_up(&layout, &mut config, &tls, arguments, &stop).await? else {
         return Ok(());
     };
+    // The log files are opened only now, because set-up writes nothing before its last step, and an
+    // open node has the data directory to itself.
+    logging::LOG_BUFFER.persist(layout.server_log());
     // A killed process may have left the address file behind, which would suggest that this process
     // is already serving.
     let _ = std::fs::remove_file(layout.addresses());
@@ -171,6 +174,7 @@ fn restart_process() -> anyhow::Error {
         Ok(executable) => executable,
         Err(error) => return error.into(),
     };
+    logging::finish(None);
     let error = std::process::Command::new(executable).args(std::env::args_os().skip(1)).exec();
     anyhow::Error::from(error).context("cannot restart the server process")
 }

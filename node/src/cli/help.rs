@@ -28,7 +28,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         &["backup", "archive", "retention", "recoverable-items", "retained-mailbox", "export"],
     ),
     ("Cluster", &["cluster", "join", "store"]),
-    ("Monitoring", &["status", "check", "connection", "log", "audit"]),
+    ("Monitoring", &["status", "check", "connection", "log", "audit", "support-bundle"]),
     (
         "System",
         &[

@@ -1,20 +1,24 @@
-//! Buffers the most recent log lines in memory for the web UI.
+//! Buffers the most recent log lines in memory, and searches them together with the log files. The
+//! buffer keeps recent lines available while the files cannot be written.
 
 use std::{
     collections::VecDeque,
     fmt::Write,
-    sync::{Arc, LazyLock},
+    path::PathBuf,
+    sync::{Arc, LazyLock, OnceLock},
     time::{SystemTime, UNIX_EPOCH},
 };
 
 use parking_lot::Mutex;
-use posthouse_api_types::LogLine;
+use posthouse_api_types::{LogLine, LogSearch};
 use tokio::sync::broadcast;
 use tracing::{
     Event, Subscriber,
     field::{Field, Visit},
 };
 use tracing_subscriber::{Layer, layer::Context};
+
+use super::{files, writer::LogWriter};
 
 const MAX_BUFFERED_LINES: usize = 10_000;
 const MAX_LINE_CHARS: usize = 2_000;
@@ -25,13 +29,11 @@ const MAX_SYSLOG_BACKLOG: usize = 1_000;
 pub(crate) struct LogBuffer {
     lines: Mutex<VecDeque<Arc<LogLine>>>,
     pub(super) new_lines: broadcast::Sender<Arc<LogLine>>,
+    writer: OnceLock<LogWriter>,
 }
 
 /// The log buffer of this process. It is global because the tracing subscriber is global.
-pub(crate) static LOG_BUFFER: LazyLock<LogBuffer> = LazyLock::new(|| LogBuffer {
-    lines: Mutex::default(),
-    new_lines: broadcast::channel(MAX_SYSLOG_BACKLOG).0,
-});
+pub(crate) static LOG_BUFFER: LazyLock<LogBuffer> = LazyLock::new(LogBuffer::new);
 
 #[derive(Default)]
 struct EventText {
@@ -55,21 +57,52 @@ impl<S: Subscriber> Layer<S> for LogBufferLayer {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut text = EventText::default();
         event.record(&mut text);
-        let level = *event.metadata().level();
-        let plain = |c: char| if c.is_control() { ' ' } else { c };
-        let whole = text.message + &text.fields;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        LOG_BUFFER.add(LogLine {
-            node: String::new(),
-            at: u64::try_from(now.as_millis()).unwrap_or(u64::MAX),
-            level: level.to_string().to_lowercase(),
-            category: event.metadata().target().to_owned(),
-            text: whole.chars().map(plain).take(MAX_LINE_CHARS).collect(),
-        });
+        let level = event.metadata().level().to_string().to_lowercase();
+        LOG_BUFFER.record(&level, event.metadata().target(), &(text.message + &text.fields));
     }
 }
 
 impl LogBuffer {
+    fn new() -> Self {
+        Self {
+            lines: Mutex::default(),
+            new_lines: broadcast::channel(MAX_SYSLOG_BACKLOG).0,
+            writer: OnceLock::new(),
+        }
+    }
+
+    /// Writes the buffered lines and all later ones to files in `folder`.
+    pub(crate) fn persist(&self, folder: PathBuf) {
+        match LogWriter::start(folder) {
+            Ok(writer) => {
+                // The lock is held until the writer is set, so that each line is written once.
+                let lines = self.lines.lock();
+                lines.iter().for_each(|line| writer.write(line.clone()));
+                let _ = self.writer.set(writer);
+            }
+            Err(error) => tracing::warn!(target: "warning", %error, "cannot write the log files"),
+        }
+    }
+
+    pub(super) fn flush(&self) {
+        if let Some(writer) = self.writer.get() {
+            writer.flush();
+        }
+    }
+
+    /// Adds a line with the current time.
+    pub(super) fn record(&self, level: &str, category: &str, text: &str) {
+        let plain = |c: char| if c.is_control() { ' ' } else { c };
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        self.add(LogLine {
+            node: String::new(),
+            at: u64::try_from(now.as_millis()).unwrap_or(u64::MAX),
+            level: level.to_owned(),
+            category: category.to_owned(),
+            text: text.chars().map(plain).take(MAX_LINE_CHARS).collect(),
+        });
+    }
+
     fn add(&self, line: LogLine) {
         let line = Arc::new(line);
         {
@@ -78,21 +111,44 @@ impl LogBuffer {
                 lines.pop_front();
             }
             lines.push_back(line.clone());
+            if let Some(writer) = self.writer.get() {
+                writer.write(line.clone());
+            }
         }
         let _ = self.new_lines.send(line);
     }
 
-    /// Returns the most recent lines that contain a text, newest first. An empty category matches
-    /// all categories.
-    pub(crate) fn find(&self, category: &str, contains: &str, limit: usize) -> Vec<LogLine> {
-        let wanted = contains.to_lowercase();
-        let is_match = |line: &&Arc<LogLine>| {
-            (category.is_empty() || line.category == category)
+    /// Returns the most recent matching lines, newest first. This function blocks if it has to read
+    /// the log files.
+    pub(crate) fn find(&self, search: &LogSearch) -> Vec<LogLine> {
+        let wanted = search.contains.to_lowercase();
+        let range = search.since.unwrap_or(0)..search.until.unwrap_or(u64::MAX);
+        let is_match = |line: &LogLine| {
+            range.contains(&line.at)
+                && (search.category.is_empty() || line.category == search.category)
                 && (wanted.is_empty() || line.text.to_lowercase().contains(&wanted))
         };
-        let lines = self.lines.lock();
-        lines.iter().rev().filter(is_match).take(limit).map(|line| LogLine::clone(line)).collect()
+        // The search works on a copy, so that it does not delay the threads that log.
+        let recent = self.lines.lock().clone();
+        let matches = recent.iter().rev().filter(|line| is_match(line));
+        let mut found: Vec<LogLine> =
+            matches.take(search.limit).map(|line| LogLine::clone(line)).collect();
+        let oldest = recent.front().map_or(u64::MAX, |line| line.at);
+        if let Some(writer) = self.writer.get().filter(|_| range.start <= oldest) {
+            let older = files::read(&writer.folder).filter(|line| precedes(line, &recent));
+            let missing = search.limit - found.len();
+            found.extend(older.filter(is_match).take(missing));
+        }
+        found
     }
+}
+
+/// Returns whether a stored line was logged before the buffered lines.
+fn precedes(stored: &LogLine, buffered: &VecDeque<Arc<LogLine>>) -> bool {
+    let Some(oldest) = buffered.front() else { return true };
+    let mut simultaneous = buffered.iter().take_while(|line| line.at == oldest.at);
+    stored.at < oldest.at
+        || (stored.at == oldest.at && simultaneous.all(|line| line.text != stored.text))
 }
 
 #[cfg(test)]
@@ -111,18 +167,43 @@ pub(super) mod tests {
 
     #[test]
     fn find_returns_newest_matching_lines() {
-        let recent = LogBuffer { lines: Mutex::default(), new_lines: broadcast::channel(1).0 };
+        let recent = LogBuffer::new();
         for number in 0..MAX_BUFFERED_LINES + 5 {
             recent.add(line(
                 if number % 2 == 0 { "mail" } else { "security" },
                 &format!("No {number}"),
             ));
         }
-        let found = recent.find("mail", "no 100", 3);
+        let find = |category: &str, contains: &str, limit: usize| {
+            let (category, contains) = (category.to_owned(), contains.to_owned());
+            recent.find(&LogSearch { category, contains, limit, since: None, until: None })
+        };
+        let found = find("mail", "no 100", 3);
         assert_eq!(found[0].text, format!("No {}", MAX_BUFFERED_LINES + 4));
         assert_eq!(
-            (recent.find("", "", usize::MAX).len(), recent.find("x", "", 9).len()),
+            (find("", "", usize::MAX).len(), find("x", "", 9).len()),
             (MAX_BUFFERED_LINES, 0)
         );
+    }
+
+    #[test]
+    fn find_joins_files_and_buffer_without_duplicates() {
+        let data = tempfile::tempdir().unwrap();
+        let at = |at: u64| LogLine { at, ..line("mail", &format!("at {at}")) };
+        let mut stored = files::LogFiles::new(data.path().to_owned());
+        for time in [1, 2, 3] {
+            stored.append(&at(time)).unwrap();
+        }
+        let recent = LogBuffer::new();
+        recent.add(at(3));
+        recent.persist(data.path().to_owned());
+        recent.add(at(4));
+        recent.flush();
+        let times = |since: Option<u64>, until: Option<u64>| -> Vec<u64> {
+            let found = recent.find(&LogSearch { since, until, ..LogSearch::default() });
+            found.iter().map(|line| line.at).collect()
+        };
+        assert_eq!(times(None, None), [4, 3, 2, 1]);
+        assert_eq!(times(Some(2), Some(4)), [3, 2]);
     }
 }

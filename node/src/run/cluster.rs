@@ -14,6 +14,7 @@ mod join_handler;
 mod leave;
 mod local_state;
 mod login_failures;
+mod logs;
 mod mailbox_moves;
 mod mailbox_transfer;
 pub(super) mod message_tracking;

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use posthouse_api::MailControl;
 use posthouse_api_types::{
-    Correction, DnsRecordView, LogLines, LogSearch, MailCount, MailReport, MessageList,
-    MessageSearch, RelayTest,
+    Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines, LogSearch, MailCount,
+    MailReport, MessageList, MessageSearch, RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
@@ -150,6 +150,11 @@ impl MailControl for MailService {
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines> {
         let cluster = self.cluster.clone();
         Box::pin(async move { cluster.search_logs(search).await })
+    }
+
+    fn debug_logging(&self, change: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging> {
+        let cluster = self.cluster.clone();
+        Box::pin(async move { cluster.debug_logging(change).await })
     }
 
     fn problems(&self) -> Vec<String> {

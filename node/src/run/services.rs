@@ -2,6 +2,7 @@
 
 mod components;
 mod http;
+mod port_status;
 mod protocols;
 mod readiness;
 mod watchdog;
@@ -66,6 +67,7 @@ pub(super) async fn run(
     let mut bound = local_addresses(&listeners)?;
     let servers = ProtocolServers::new(&node, &components, &bound)?;
     bound.push((Port::Nodes, node.open.links.local_addr()));
+    components.bound.set(&bound);
     // The addresses are published only now, because a CLI that finds them also needs the local
     // token.
     write_address_file(node.layout, &bound)?;
@@ -96,6 +98,7 @@ pub(super) async fn run(
             }
             Some(Ok((port, listener))) = pending_binds.join_next() => {
                 bound.extend(listener.local_addr().map(|address| (port, address)));
+                components.bound.set(&bound);
                 servers.start(port, listener, &mut tasks);
                 if let Err(error) = write_address_file(node.layout, &bound) {
                     tracing::warn!(target: "warning", "the command line may not find {}: {error:#}", port.name());

@@ -77,6 +77,15 @@ fn web_ui_restricts_administration_and_installs_certificates() -> Result<()> {
 }
 
 #[test]
+fn web_ui_shows_logs_and_services_and_creates_a_support_bundle() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("logs.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "logs, services and the support bundle")
+}
+
+#[test]
 fn the_archive_is_set_up_and_searched_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -23,6 +23,7 @@ mod cluster;
 mod connections;
 mod conversations;
 mod crate_directions;
+mod diagnostics;
 mod directory_server;
 mod domain_user;
 mod exchange;

@@ -17,6 +17,7 @@ mod cluster;
 mod connections;
 mod contacts;
 mod credentials;
+mod diagnostics;
 mod domain_join;
 mod domains;
 mod etrn;
@@ -79,6 +80,10 @@ pub use contacts::{ContactInput, ContactPage, ContactView};
 pub use credentials::{
     AccessRuleInput, AccessRuleView, AppPasswordInput, AppPasswordView, CredentialsView,
     NewAppPassword, UnlockInput,
+};
+pub use diagnostics::{
+    DebugLogging, DebugLoggingInput, DebugTopic, NodeDebugLogging, ServiceList, ServiceStatus,
+    ServiceTls, UnboundAddress,
 };
 pub use domain_join::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,

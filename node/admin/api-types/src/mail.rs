@@ -154,6 +154,14 @@ pub struct LogLine {
     pub text: String,
 }
 
+impl LogLine {
+    /// Returns the time in UTC, with milliseconds (RFC 3339).
+    pub fn utc_time(&self) -> String {
+        let seconds = posthouse_mime::utc::format(self.at / 1000, "%FT%T").unwrap_or_default();
+        format!("{seconds}.{:03}Z", self.at % 1000)
+    }
+}
+
 /// The log lines to return.
 #[derive(Clone, Debug, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -164,13 +172,23 @@ pub struct LogSearch {
     pub category: String,
     /// Matches only lines that contain this text.
     pub contains: String,
+    /// Matches only lines at or after this time, in milliseconds since the Unix epoch.
+    pub since: Option<u64>,
+    /// Matches only lines before this time, in milliseconds since the Unix epoch.
+    pub until: Option<u64>,
     /// The maximum number of lines, up to 2,000.
     pub limit: usize,
 }
 
 impl Default for LogSearch {
     fn default() -> Self {
-        Self { category: String::new(), contains: String::new(), limit: 200 }
+        Self {
+            category: String::new(),
+            contains: String::new(),
+            since: None,
+            until: None,
+            limit: 200,
+        }
     }
 }
 

@@ -55,6 +55,8 @@ pub struct HttpContext {
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
     /// Returns whether the node can serve requests, or the reason why it cannot.
     pub ready: Arc<dyn Fn() -> Result<(), String> + Send + Sync>,
+    /// Returns the services of the node with their listening addresses.
+    pub services: Arc<dyn Fn() -> Vec<posthouse_api_types::ServiceStatus> + Send + Sync>,
     /// Returns the ports that the node has failed to bind.
     pub unbound_ports: Arc<dyn Fn() -> Vec<UnboundPort> + Send + Sync>,
 }

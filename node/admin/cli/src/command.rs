@@ -11,7 +11,7 @@ use crate::{
     connections, contacts, demo, directory, domains, etrn, export, groups, log, mail, migration,
     networks_and_times, queue, recover, recoverable_items, relay, resolve, resources,
     retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing, sources, status,
-    stores, templates, users,
+    stores, support_bundle, templates, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -147,6 +147,8 @@ pub enum ApiCommand {
     Archive(archive::ArchiveCommand),
     /// Show the recent log lines of all nodes, oldest first.
     Log(log::LogArguments),
+    /// Save a ZIP file with the status, settings and log, to send with a support request.
+    SupportBundle(support_bundle::SupportBundleArguments),
     /// Show the audit log.
     Audit {
         /// Show only entries that contain this text or were made by this address.
@@ -213,6 +215,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Store(command) => stores::store(&session()?, command).await,
         ApiCommand::Archive(command) => archive::archive(data, command, json).await,
         ApiCommand::Log(arguments) => log::log(&session()?, arguments).await,
+        ApiCommand::SupportBundle(arguments) => support_bundle::save(&session()?, arguments).await,
         ApiCommand::Audit { search, limit } => audit::audit(&session()?, &search, limit).await,
         ApiCommand::Demo(command) => demo::demo(&session()?, command).await,
     }

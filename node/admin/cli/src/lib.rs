@@ -71,6 +71,7 @@ mod sharing;
 mod sources;
 mod status;
 mod stores;
+mod support_bundle;
 mod templates;
 mod time;
 mod units;

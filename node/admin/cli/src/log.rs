@@ -5,14 +5,15 @@ use clap::Args;
 use posthouse_api_types::{LogLine, LogLines};
 use posthouse_net::percent;
 
-use super::{CliSession, output::sanitized, time::format_utc};
+use super::{CliSession, output::sanitized, recoverable_items::parse_time, time::format_utc};
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Each node keeps only its most recent lines, in memory, and discards them when it restarts.
+Each node keeps its most recent 64 MiB of log lines, also across restarts.
 
 Examples:
   posthouse log --category security
+  posthouse log --since 2026-05-04 --until 2026-05-04T14:30
   posthouse log anna@example.test --category mail --limit 20")]
 pub struct LogArguments {
     /// Show only lines that contain this text. Case is ignored.
@@ -21,14 +22,22 @@ pub struct LogArguments {
     /// Show only this category, such as mail, security, warning, error, config or operation.
     #[arg(long)]
     category: Option<String>,
+    /// Show only lines at or after this time, such as 2h (ago), 2026-05-04 or 2026-05-04T14:30.
+    #[arg(long, value_parser = parse_time)]
+    since: Option<u64>,
+    /// Show only lines before this time.
+    #[arg(long, value_parser = parse_time)]
+    until: Option<u64>,
     /// Maximum number of lines, up to 2000.
     #[arg(long, default_value_t = 200)]
     limit: usize,
 }
 
 pub(super) async fn log(session: &CliSession, arguments: LogArguments) -> Result<()> {
+    let since = arguments.since.map(|at| format!("&since={at}")).unwrap_or_default();
+    let until = arguments.until.map(|at| format!("&until={at}")).unwrap_or_default();
     let path = format!(
-        "logs?contains={}&category={}&limit={}",
+        "logs?contains={}&category={}&limit={}{since}{until}",
         percent::encode(&arguments.search),
         percent::encode(arguments.category.as_deref().unwrap_or_default()),
         arguments.limit

@@ -134,7 +134,7 @@ Examples:
 }
 
 /// Parses an absolute time, or a duration before now, into milliseconds since the Unix epoch.
-fn parse_time(text: &str) -> Result<u64, String> {
+pub(super) fn parse_time(text: &str) -> Result<u64, String> {
     let ago = || ZonedDateTime::now().checked_sub(text.parse::<Span>().ok()?).ok();
     let local = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::system()).ok();
     let at = text.parse::<Timestamp>().ok().or_else(|| Some(local().or_else(ago)?.timestamp()));

@@ -66,6 +66,10 @@ impl DataDirectory {
     pub fn log(&self) -> PathBuf {
         self.data.join("log")
     }
+    /// Returns the directory of the log files that the admin console shows.
+    pub fn server_log(&self) -> PathBuf {
+        self.data.join("server-log")
+    }
     /// Returns the directory for unpacked Outlook files during a migration.
     pub fn unpacked(&self) -> PathBuf {
         self.data.join("unpacked")

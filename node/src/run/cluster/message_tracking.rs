@@ -6,15 +6,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use posthouse_api_types::{
-    Correction, LogLine, LogLines, LogSearch, MailCount, MailReport, MessageEvent, MessageList,
-    MessageSearch,
+    Correction, MailCount, MailReport, MessageEvent, MessageList, MessageSearch,
 };
 use posthouse_filter::bayes_training::TrainingContext;
 use posthouse_mta::tracking::{MessageTracker, TrackingQuery};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Cluster, requests::NodeRequest};
-use crate::logging::LOG_BUFFER;
 
 /// The timeout for another node's response. It is short because the web UI is waiting.
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -70,19 +68,6 @@ impl Cluster {
         }
         all.sort_by_key(|row| std::cmp::Reverse(row.right + row.wrong));
         all
-    }
-
-    pub(super) fn local_log(&self, search: &LogSearch) -> Vec<LogLine> {
-        let lines = LOG_BUFFER.find(&search.category, &search.contains, search.limit).into_iter();
-        lines.map(|line| LogLine { node: self.config.host.clone(), ..line }).collect()
-    }
-
-    pub(in crate::run) async fn search_logs(&self, search: LogSearch) -> LogLines {
-        let (others, unresponsive) = self.query_peers(&NodeRequest::Log(search.clone())).await;
-        let mut items = [self.local_log(&search), others].concat();
-        items.sort_by_key(|line| std::cmp::Reverse(line.at));
-        items.truncate(search.limit);
-        LogLines { items, silent: unresponsive }
     }
 
     pub(super) async fn reclassify_locally(&self, id: &str, is_spam: bool) -> Option<Correction> {

@@ -57,9 +57,12 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::Correct { id, is_spam } => message_tracking::encode_response(
                     &Vec::from_iter(cluster.reclassify_locally(&id, is_spam).await),
                 ),
-                NodeRequest::Log(search) => {
-                    message_tracking::encode_response(&cluster.local_log(&search))
+                NodeRequest::Log(search) | NodeRequest::LogRange(search) => {
+                    message_tracking::encode_response(&cluster.local_log(search).await)
                 }
+                NodeRequest::DebugLogging(change) => message_tracking::encode_response(&[
+                    cluster.local_debug_logging(change.as_ref())
+                ]),
                 NodeRequest::MailCounts(since) => {
                     message_tracking::encode_response(&cluster.local_counts(since).await)
                 }

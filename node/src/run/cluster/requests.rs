@@ -62,6 +62,11 @@ pub(super) enum NodeRequest {
     Connections(posthouse_api_types::ConnectionSearch),
     /// Ends the connection or web session with this ID, if the node knows it.
     Disconnect(String),
+    /// Searches the node's log lines within a time range. Older versions would ignore the range in
+    /// `Log`; they reject this request instead.
+    LogRange(posthouse_api_types::LogSearch),
+    /// Changes the node's debug topics if a change is given, and returns them.
+    DebugLogging(Option<posthouse_api_types::DebugLoggingInput>),
 }
 
 impl Cluster {

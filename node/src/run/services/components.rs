@@ -10,7 +10,7 @@ use posthouse_net::dns::Resolver;
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
-use super::NodeResources;
+use super::{NodeResources, port_status::BoundPorts};
 use crate::run::{
     cluster::{Cluster, ClusterSources, UpdateManager, message_tracking},
     mail::MailService,
@@ -26,6 +26,7 @@ pub(super) struct ServiceComponents {
     pub(super) mta: Arc<Mta>,
     pub(super) queue: Arc<QueueContext>,
     pub(super) mail: MailService,
+    pub(super) bound: BoundPorts,
 }
 
 impl ServiceComponents {
@@ -75,7 +76,16 @@ impl ServiceComponents {
         }
         let mta = Arc::new(mta);
         let mail = MailService::new(mta.clone(), cluster.clone());
-        Ok(Self { cluster, sources, updates, resolver, mta, queue: Arc::new(queue), mail })
+        Ok(Self {
+            cluster,
+            sources,
+            updates,
+            resolver,
+            mta,
+            queue: Arc::new(queue),
+            mail,
+            bound: BoundPorts::default(),
+        })
     }
 }
 

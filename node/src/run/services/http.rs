@@ -69,6 +69,7 @@ fn api_context(node: &NodeResources<'_>, components: &ServiceComponents) -> Resu
         LocalToken::create(&node.layout.data).context("the data directory is not writable")?;
     let (metrics, tls, groups) = (node.metrics.clone(), node.tls.clone(), groups(parts));
     let unbound = node.open.unbound.clone();
+    let (bound, retrying) = (components.bound.clone(), unbound.clone());
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     Ok(HttpContext {
         directory,
@@ -92,6 +93,7 @@ fn api_context(node: &NodeResources<'_>, components: &ServiceComponents) -> Resu
             record_certificate_expiry(&tls);
             metrics.render()
         }),
+        services: Arc::new(move || bound.services(&retrying.problems())),
         unbound_ports: Arc::new(move || unbound.problems()),
     })
 }

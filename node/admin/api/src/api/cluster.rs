@@ -58,7 +58,7 @@ pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
 /// Records an action in the audit log. Writing to the audit log needs a quorum, so without one the
 /// action is recorded only in the node's log. Otherwise a command that restores a lost quorum could
 /// never run.
-async fn audit(context: &HttpContext, caller: &Caller, text: String) {
+pub(super) async fn audit(context: &HttpContext, caller: &Caller, text: String) {
     let who = crate::api::audit::actor_name(context, &caller.actor);
     tracing::info!(target: "operation", %who, what = ?text, "cluster operation");
     if context.cluster.writable().is_err() {

@@ -20,7 +20,7 @@ const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlar
 
 /// Returns the status of the node.
 #[operation(GET "/status", Read, tag = "status")]
-async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
+pub(super) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     let groups: Vec<RaftGroup> = (context.groups)().into_iter().map(RaftGroup::from).collect();
     let disk_free = free_space(&context).await;
     let ready = (context.ready)();

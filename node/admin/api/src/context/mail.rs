@@ -3,8 +3,8 @@
 use std::future::ready;
 
 use posthouse_api_types::{
-    Correction, DnsRecordView, LogLines, LogSearch, MailCount, MailReport, MessageList,
-    MessageSearch, RelayTest,
+    Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines, LogSearch, MailCount,
+    MailReport, MessageList, MessageSearch, RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
@@ -32,6 +32,8 @@ pub trait MailControl: Send + Sync {
     fn correct(&self, id: String, is_spam: bool) -> BoxFuture<Option<Correction>>;
     /// Returns the newest log lines of all nodes.
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines>;
+    /// Applies `change`, if there is one, on all nodes and returns their debug topics.
+    fn debug_logging(&self, change: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging>;
     /// Returns the filter's current problems, one sentence each.
     fn problems(&self) -> Vec<String>;
 }
@@ -75,6 +77,10 @@ impl MailControl for NoMail {
 
     fn log(&self, _: LogSearch) -> BoxFuture<LogLines> {
         Box::pin(ready(LogLines::default()))
+    }
+
+    fn debug_logging(&self, _: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging> {
+        Box::pin(ready(DebugLogging::default()))
     }
 
     fn problems(&self) -> Vec<String> {

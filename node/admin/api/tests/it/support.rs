@@ -166,6 +166,7 @@ impl TestNode {
             groups: Arc::new(move || vec![groups.status()]),
             metrics: Arc::new(|| "# TYPE test counter\ntest 1\n".to_owned()),
             ready: Arc::new(|| Ok(())),
+            services: Arc::new(Vec::new),
             unbound_ports: Arc::new(Vec::new),
         });
         let token = LocalToken::read(folder).unwrap();
