@@ -86,6 +86,16 @@ fn web_ui_shows_logs_and_services_and_creates_a_support_bundle() -> Result<()> {
 }
 
 #[test]
+fn web_ui_tracks_messages_and_manages_the_queue() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("flow.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_SMTP", node.port("smtp").port().to_string());
+    run(&mut command, "message tracking and the queue")
+}
+
+#[test]
 fn the_archive_is_set_up_and_searched_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -84,7 +84,8 @@ pub struct MessageEvent {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MessageSearch {
-    /// An address, `@` followed by a domain, or a message id; empty for all messages.
+    /// Any part of an address or subject, or a whole IP address or message id; empty for all
+    /// messages.
     pub text: String,
     /// Matches only messages with this event.
     pub what: Option<String>,
@@ -105,6 +106,10 @@ pub struct MessageList {
     pub items: Vec<MessageEvent>,
     /// The host names of nodes that did not respond.
     pub silent: Vec<String>,
+    /// The host names of nodes that answered only in part. A node with an older version matches
+    /// only whole addresses, domains and IDs.
+    #[serde(default)]
+    pub partial: Vec<String>,
 }
 
 /// The count of one kind of event on one day.

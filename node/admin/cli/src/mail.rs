@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use super::{
     CliSession,
     output::{TableColumn, sanitized},
+    recoverable_items::parse_time,
     time::format_utc,
 };
 
@@ -30,10 +31,17 @@ const RECORDS: &[TableColumn<DnsRecordView>] = &[
 /// Selects messages.
 #[derive(Debug, Args)]
 pub struct MessageArguments {
-    /// An address, a domain such as @example.com, an IP address, or a message id from the logs. By
-    /// default, the newest messages are shown.
+    /// Any part of a sender, a recipient or the subject, or a whole IP address or message id from
+    /// the logs. By default, the newest messages are shown.
     #[arg(default_value = "")]
     text: String,
+    /// Show only messages since this time: `2h`, `3d`, `2026-05-04` or `2026-05-04T14:30` (local
+    /// time).
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    since: Option<u64>,
+    /// Show only messages before this time.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    before: Option<u64>,
     /// Show only rejected messages.
     #[arg(long)]
     refused: bool,
@@ -303,6 +311,8 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
     if arguments.refused {
         query += "&what=refused";
     }
+    query.extend(arguments.since.map(|since| format!("&since={since}")));
+    query.extend(arguments.before.map(|before| format!("&before={before}")));
     let path = format!("{query}&text={}", percent_encode_all(&arguments.text));
     let found = session.get_as::<MessageList>(&path).await?;
     if session.json {
@@ -319,10 +329,13 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
         print_event(event);
     }
     if found.items.is_empty() {
-        say!("(none within the last 30 days)");
+        say!("No tracked message matches. Tracking covers at most the last 30 days.");
     }
     for host in &found.silent {
         say!("{host} did not respond; its events are not listed.");
+    }
+    for host in &found.partial {
+        say!("{host} answered only in part. Older versions match only whole addresses and ids.");
     }
     Ok(())
 }

@@ -93,17 +93,28 @@ impl<'a> FolderSelector<'a> {
         mailbox: MailboxId,
     ) -> Option<FolderUse> {
         directory.document(DocumentSpace::SenderList, mailbox.0.as_bytes())?;
-        let AuthorInfo { addresses, authenticated_domain, client } = self.author();
-        let client = client.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-        let who = SenderIdentity {
-            client,
-            addresses,
-            authenticated_domain: authenticated_domain.as_deref(),
-        };
+        let who = self.identity();
         let folder = match resolved_sender_list(directory, mailbox.0).ok()?.check(&who)? {
             ListMatch::Allowed => FolderUse::Inbox,
             ListMatch::Blocked => FolderUse::Junk,
         };
         (folder != self.default_folder(directory, mailbox)).then_some(folder)
+    }
+
+    /// Returns whether the message goes to the Junk folder only because the owner's allow list
+    /// entry needs an authenticated sender.
+    pub(crate) fn ignores_allow_entry(&self, directory: &Directory, mailbox: MailboxId) -> bool {
+        self.default_folder(directory, mailbox) == FolderUse::Junk
+            && resolved_sender_list(directory, mailbox.0)
+                .is_ok_and(|list| list.allows_only_if_authenticated(&self.identity()))
+    }
+
+    fn identity(&self) -> SenderIdentity<'_> {
+        let AuthorInfo { addresses, authenticated_domain, client } = self.author();
+        SenderIdentity {
+            client: client.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
+            addresses,
+            authenticated_domain: authenticated_domain.as_deref(),
+        }
     }
 }

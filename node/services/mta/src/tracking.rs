@@ -204,8 +204,8 @@ impl TrackingEvent {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TrackingQuery {
-    /// An address, a domain with a leading `@`, or a message's log id. An empty string matches all
-    /// messages.
+    /// Any part of an address or subject, ignoring case, or a whole client address or log id. An
+    /// empty string matches all messages.
     pub text: String,
     /// Restricts the search to messages with an event of this type.
     pub what: Option<EventKind>,
@@ -283,7 +283,7 @@ impl MessageTracker {
     }
 
     /// Records an event for each mailbox whose allow or block list changes the folder of the
-    /// message.
+    /// message, or would have changed it if the sender had been authenticated.
     pub(crate) fn record_list_matches<'a>(
         &self,
         directory: &Directory,
@@ -292,10 +292,17 @@ impl MessageTracker {
         delivery_ref: DeliveryRef<'_>,
     ) {
         for mailbox in mailboxes {
-            let Some(folder) = placing.list_override(directory, *mailbox) else { continue };
-            let junk = folder == FolderUse::Junk;
-            let list = if junk { "block" } else { "allow" };
-            let text = format!("The sender is on the mailbox owner's {list} list.");
+            let (junk, text) = match placing.list_override(directory, *mailbox) {
+                Some(FolderUse::Junk) => (true, "The sender is on the mailbox owner's block list."),
+                Some(_) => (false, "The sender is on the mailbox owner's allow list."),
+                None if placing.ignores_allow_entry(directory, *mailbox) => (
+                    true,
+                    "The sender is on the mailbox owner's allow list, but the entry was ignored \
+                     because SPF and DKIM do not authenticate the sender.",
+                ),
+                None => continue,
+            };
+            let text = text.to_owned();
             let event = TrackingEvent::for_mailbox(directory, *mailbox, delivery_ref);
             self.record(TrackingEvent { what: EventKind::Sorted, junk, text, ..event });
         }
@@ -322,6 +329,14 @@ impl MessageTracker {
     /// first. This call blocks.
     pub fn find(&self, search: &TrackingQuery) -> Vec<TrackingEvent> {
         self.reader.lock().find(search).unwrap_or_else(|error| {
+            tracing::warn!(target: "warning", %error, "cannot read the message tracking database");
+            Vec::new()
+        })
+    }
+
+    /// Returns all events of the messages with these log ids. This call blocks.
+    pub fn events_of(&self, ids: &[String]) -> Vec<TrackingEvent> {
+        self.reader.lock().events_of_all(ids).unwrap_or_else(|error| {
             tracing::warn!(target: "warning", %error, "cannot read the message tracking database");
             Vec::new()
         })

@@ -1,7 +1,7 @@
 //! Cluster-wide message tracking. Each node records the messages that it handled, and queries merge
 //! the results of all nodes.
 
-use std::time::Duration;
+use std::{collections::HashSet, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -9,7 +9,7 @@ use posthouse_api_types::{
     Correction, MailCount, MailReport, MessageEvent, MessageList, MessageSearch,
 };
 use posthouse_filter::bayes_training::TrainingContext;
-use posthouse_mta::tracking::{MessageTracker, TrackingQuery};
+use posthouse_mta::tracking::{MessageTracker, TrackingEvent, TrackingQuery};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Cluster, requests::NodeRequest};
@@ -34,7 +34,18 @@ impl Cluster {
             return Vec::new();
         };
         let found = self.parts.env.blocking(move || tracking.find(&search)).await;
-        let found = found.unwrap_or_default().into_iter().filter_map(convert::<MessageEvent>);
+        self.api_events(found.unwrap_or_default())
+    }
+
+    /// Returns this node's events of the messages with these log ids.
+    pub(super) async fn local_events_of(&self, ids: Vec<String>) -> Vec<MessageEvent> {
+        let Some(tracking) = self.tracking.clone() else { return Vec::new() };
+        let found = self.parts.env.blocking(move || tracking.events_of(&ids)).await;
+        self.api_events(found.unwrap_or_default())
+    }
+
+    fn api_events(&self, events: Vec<TrackingEvent>) -> Vec<MessageEvent> {
+        let found = events.into_iter().filter_map(convert::<MessageEvent>);
         found.map(|event| MessageEvent { node: self.config.host.clone(), ..event }).collect()
     }
 
@@ -124,7 +135,19 @@ impl Cluster {
         let (own, (mut all, unresponsive)) =
             tokio::join!(self.local_messages(&search), self.query_peers::<MessageEvent>(&request));
         all.extend(own);
-        MessageList { items: group_by_message(all, search.limit), silent: unresponsive }
+        let matched = group_by_message(all, search.limit);
+
+        // One node may accept a message and another deliver it, and only one of them may match.
+        let mut ids: Vec<String> = matched.iter().map(|event| event.id.clone()).collect();
+        ids.dedup();
+        let request = NodeRequest::MessageEvents(ids.clone());
+        let (own, (mut related, mut partial)) =
+            tokio::join!(self.local_events_of(ids), self.query_peers::<MessageEvent>(&request));
+        related.extend(own);
+        // A node that answers only the first request is too old to search for substrings.
+        partial.retain(|host| !unresponsive.contains(host));
+        let items = group_by_message(add_related(matched, related), search.limit);
+        MessageList { items, silent: unresponsive, partial }
     }
 
     pub(in crate::run) async fn counts(&self, since: u64) -> Vec<MailCount> {
@@ -143,6 +166,14 @@ impl Cluster {
         all.sort_by(|a, b| (a.day, &a.what).cmp(&(b.day, &b.what)));
         all
     }
+}
+
+/// Adds the events of each node that `matched` does not yet have for the same message.
+fn add_related(mut matched: Vec<MessageEvent>, related: Vec<MessageEvent>) -> Vec<MessageEvent> {
+    let key = |event: &MessageEvent| (event.node.clone(), event.id.clone());
+    let known: HashSet<(String, String)> = matched.iter().map(key).collect();
+    matched.extend(related.into_iter().filter(|event| !known.contains(&key(event))));
+    matched
 }
 
 fn group_by_message(mut all: Vec<MessageEvent>, limit: usize) -> Vec<MessageEvent> {
@@ -175,7 +206,7 @@ pub(in crate::run) fn open_tracking_log(folder: &std::path::Path) -> Option<Mess
 
 #[cfg(test)]
 mod tests {
-    use posthouse_mta::tracking::{EventKind, MatchedRule, TrackingEvent};
+    use posthouse_mta::tracking::{EventKind, MatchedRule};
 
     use super::*;
 
@@ -192,6 +223,14 @@ mod tests {
         let (a, b, c) = ("a".to_owned(), "b".to_owned(), "c".to_owned());
         assert_eq!(ids(9), [(b.clone(), 3), (c.clone(), 2), (a.clone(), 1), (a, 5)]);
         assert_eq!(ids(2), [(b, 3), (c, 2)]);
+    }
+
+    #[test]
+    fn related_events_of_other_nodes_are_added_once() {
+        let event = |node: &str| MessageEvent { node: node.into(), ..MessageEvent::default() };
+        let all = add_related(vec![event("n1")], vec![event("n1"), event("n2"), event("n2")]);
+        let nodes: Vec<&str> = all.iter().map(|event| event.node.as_str()).collect();
+        assert_eq!(nodes, ["n1", "n2", "n2"]);
     }
 
     #[test]

@@ -51,6 +51,9 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::Messages(search) => {
                     message_tracking::encode_response(&cluster.local_messages(&search).await)
                 }
+                NodeRequest::MessageEvents(ids) => {
+                    message_tracking::encode_response(&cluster.local_events_of(ids).await)
+                }
                 NodeRequest::MailReports(since) => {
                     message_tracking::encode_response(&cluster.local_reports(since).await)
                 }

@@ -67,6 +67,8 @@ pub(super) enum NodeRequest {
     LogRange(posthouse_api_types::LogSearch),
     /// Changes the node's debug topics if a change is given, and returns them.
     DebugLogging(Option<posthouse_api_types::DebugLoggingInput>),
+    /// Returns the node's tracking events of the messages with these log ids.
+    MessageEvents(Vec<String>),
 }
 
 impl Cluster {

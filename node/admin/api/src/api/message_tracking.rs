@@ -29,8 +29,8 @@ const MILLIS_PER_DAY: u64 = 24 * 3_600_000;
 #[into_params(parameter_in = Query)]
 #[serde(default)]
 pub(crate) struct MessageFilter {
-    /// An address, `@` followed by a domain, a host's IP address or a message ID from the logs;
-    /// empty for all messages.
+    /// Any part of a sender, a recipient or the subject, ignoring case, or a whole client IP
+    /// address or message ID from the logs; empty for all messages.
     text: String,
     /// Matches messages with this event: `accepted`, `refused`, `postponed`, `sorted`, `discarded`,
     /// `corrected`, `delivered`, `sent`, `deferred` or `failed`.
@@ -104,6 +104,9 @@ async fn list_messages(
     let what = what.filter(|what| !what.is_empty());
     if what.as_deref().is_some_and(|what| !known.contains(&what)) {
         return Err(Problem::invalid("what", "the value is not a known message tracking event"));
+    }
+    if before != 0 && before <= since {
+        return Err(Problem::invalid("before", "the end of the period must be after its start"));
     }
     let search = MessageSearch { text, what, junk, since, before, limit };
     Ok(Json(context.mail.messages(search).await))

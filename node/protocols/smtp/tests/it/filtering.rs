@@ -286,6 +286,22 @@ async fn relay_networks_and_outbound_rate_limit_are_enforced() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tracking_explains_an_ignored_allow_list_entry() {
+    let site = site().await;
+    site.dns.text("_dmarc.bank.test", "v=DMARC1; p=quarantine");
+    let list = SenderList { allow: vec!["a@bank.test".into()], block: vec![] };
+    site.change(set_sender_list(Uuid::nil(), &list)).await;
+    site.change(set_sender_list(site.mailbox("anna").0, &list)).await;
+    let forged = mail("Subject: money\r\n\r\nx\r\n").replace("a@good.test", "a@bank.test");
+    assert!(send(&site, TO, &forged).await.starts_with("250"));
+    assert_eq!(counts(&site).await, (0, 1));
+    let events = site.wait_for_event("money", |one| one.what == EventKind::Accepted).await;
+    let [accepted, sorted] = events.as_slice() else { panic!("{events:?}") };
+    assert!(accepted.because.iter().any(|rule| rule.name == "allow-list-ignored"), "{accepted:?}");
+    assert!(sorted.junk && sorted.text.contains("the entry was ignored"), "{sorted:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tracking_records_acceptance_rejection_and_filing() {
     let site = site().await;
     site.dns.text("_dmarc.bank.test", "v=DMARC1; p=reject");

@@ -111,6 +111,21 @@ impl SenderList {
         }
         matches(&self.block, &addresses).then_some(ListMatch::Blocked)
     }
+
+    /// Returns whether an allow list entry covers one of the sender's addresses, but does not apply
+    /// because that address is not authenticated.
+    pub fn allows_only_if_authenticated(&self, identity: &SenderIdentity<'_>) -> bool {
+        let is_allowed = |who: &SenderIdentity<'_>| self.check(who) == Some(ListMatch::Allowed);
+        !is_allowed(identity)
+            && identity.addresses.iter().any(|address| {
+                let address = comparable(address);
+                is_allowed(&SenderIdentity {
+                    client: identity.client,
+                    addresses: identity.addresses,
+                    authenticated_domain: address.rsplit_once('@').map(|(_, host)| host),
+                })
+            })
+    }
 }
 
 /// Returns an address, domain or network as it is stored, or `None` if it could never match.

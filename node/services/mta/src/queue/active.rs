@@ -6,7 +6,7 @@
 
 use std::{
     sync::{
-        Arc, Weak,
+        Arc, OnceLock, Weak,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -14,6 +14,7 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_mime::{Header, decode_words};
 use posthouse_store::{
     Message, Request, Response, SpoolEntry, SpoolId, SpoolRecipient, StoreError,
 };
@@ -59,6 +60,12 @@ impl From<LoadError> for DeliveryOutcome {
     }
 }
 
+fn subject_of(message: &[u8]) -> String {
+    let header = Header::parse(message);
+    let subject = header.all("Subject").next().map(|field| header.text(&field));
+    decode_words(subject.as_deref().unwrap_or_default()).trim().to_owned()
+}
+
 struct Progress {
     /// The number of recipients whose result has not been recorded yet.
     remaining: usize,
@@ -73,6 +80,9 @@ pub(super) struct ActiveEntry<'a> {
     /// The message, shared among concurrent deliveries. The weak reference keeps it out of memory
     /// while they wait.
     message: Mutex<Weak<Message>>,
+    /// The subject, once the message has been loaded. Tracking events repeat it, because the
+    /// acceptance may be recorded on another node.
+    subject: OnceLock<String>,
     /// The expiry of the lease in milliseconds, or 0 if there is no lease.
     leased_until: AtomicU64,
     /// The lease expiry that was requested last. It may be in effect even if the store did not
@@ -90,6 +100,7 @@ impl<'a> ActiveEntry<'a> {
             store,
             entry,
             message: Mutex::default(),
+            subject: OnceLock::new(),
             leased_until: AtomicU64::new(0),
             requested_until: AtomicU64::new(0),
             progress: tokio::sync::Mutex::new(progress),
@@ -115,6 +126,7 @@ impl<'a> ActiveEntry<'a> {
         let request = Request::SpoolBody { id };
         match self.context.stores.request_in(self.store, request).await {
             Ok(Response::Body(bytes)) => {
+                self.subject.get_or_init(|| subject_of(&bytes));
                 let message = Arc::new(Message(bytes));
                 *self.message.lock() = Arc::downgrade(&message);
                 Ok(message)
@@ -308,6 +320,7 @@ impl<'a> ActiveEntry<'a> {
                     what: kind,
                     from: sender.clone(),
                     to: vec![address.clone()],
+                    subject: self.subject.get().cloned().unwrap_or_default(),
                     text: text.clone(),
                     ..TrackingEvent::default()
                 });

@@ -17,8 +17,6 @@ const DAY: u64 = 24 * 3600 * 1000;
 const MAX_EVENTS: i64 = 1_000_000;
 /// Maximum number of rejected messages whose Bayes tokens are stored.
 const MAX_TOKEN_SETS: i64 = 20_000;
-/// Maximum number of events scanned for one search.
-const MAX_SCANNED_EVENTS: usize = 20_000;
 /// Maximum number of distinct sources returned from received reports.
 const MAX_SOURCES: usize = 5_000;
 
@@ -29,12 +27,27 @@ const SCHEMA: &str = "
     create index if not exists event_id on event (id);
     create index if not exists event_at on event (at);
     create table if not exists address (address text, sequence integer, primary key (address, sequence)) without rowid;
+    create table if not exists search_text (sequence integer primary key, addresses text not null, subject text not null);
     create table if not exists daily (
         day integer, what text, messages integer not null, bytes integer not null, primary key (day, what)
     ) without rowid;
     create table if not exists words (sequence integer primary key, id text not null unique, lessons text not null);
     create table if not exists report (sender text, id text, at integer not null, rows text not null, primary key (sender, id)) without rowid;
 ";
+
+/// Selects the message ids of the events in the period ?1 to ?2 whose JSON contains ?3 and ?4. The
+/// unary plus keeps SQLite from using the time index, which would make it sort all events.
+const SELECT_IDS: &str =
+    "select id from event where +at >= ?1 and +at < ?2 and instr(data, ?3) and instr(data, ?4)";
+/// Restricts [`SELECT_IDS`] to a whole key or id (?5), or to a part of an address or subject (?6).
+/// An address selects only the events that name it, whereas a subject selects the whole message.
+const MATCH_TEXT: &str = "and sequence in (
+    select sequence from address where address = ?5
+    union select sequence from event where id = ?5
+    union select sequence from search_text where instr(addresses, ?6)
+    union select sequence from event where id in (
+        select id from event where sequence in (
+            select sequence from search_text where instr(subject, ?6))))";
 
 pub(super) struct TrackingDb(Connection);
 
@@ -53,6 +66,39 @@ fn search_keys(event: &TrackingEvent) -> HashSet<String> {
     .collect()
 }
 
+/// Removes case distinctions. Going through upper case makes `ß` equal to `ss` and `ς` to `σ`.
+fn fold_case(text: &str) -> String {
+    text.chars().flat_map(char::to_uppercase).flat_map(char::to_lowercase).collect()
+}
+
+/// Stores the text that substring searches read. SQLite itself ignores case only for ASCII.
+fn write_search_text(db: &Connection, sequence: i64, event: &TrackingEvent) -> Result<()> {
+    let all = event.to.iter().chain([&event.from, &event.user, &event.author]);
+    let addresses = all.map(|address| fold_case(address)).collect::<Vec<_>>().join("\n");
+    let sql = "insert or replace into search_text (sequence, addresses, subject) values (?, ?, ?)";
+    db.prepare_cached(sql)?.execute(params![sequence, addresses, fold_case(&event.subject)])?;
+    Ok(())
+}
+
+/// Adds the search text of the events that an earlier release recorded without it.
+fn backfill_search_text(db: &mut Connection) -> Result<()> {
+    let transaction = db.transaction()?;
+    {
+        let sql = "select coalesce(max(sequence), 0) from search_text";
+        let indexed: i64 = transaction.query_row(sql, [], |row| row.get(0))?;
+        let sql = "select sequence, data from event where sequence > ? order by sequence";
+        let mut statement = transaction.prepare(sql)?;
+        let mut rows = statement.query([indexed])?;
+        while let Some(row) = rows.next()? {
+            let (sequence, data): (i64, String) = (row.get(0)?, row.get(1)?);
+            if let Ok(event) = serde_json::from_str::<TrackingEvent>(&data) {
+                write_search_text(&transaction, sequence, &event)?;
+            }
+        }
+    }
+    transaction.commit()
+}
+
 /// Returns the names of the daily counters that an event increments.
 fn counter_names(event: &TrackingEvent) -> Vec<String> {
     let mut kinds = vec![event.what.as_str().to_owned()];
@@ -69,9 +115,13 @@ fn counter_names(event: &TrackingEvent) -> Vec<String> {
 
 impl TrackingDb {
     pub(super) fn open(path: &Path) -> Result<Self> {
-        let db = Connection::open(path)?;
+        let mut db = Connection::open(path)?;
         db.busy_timeout(Duration::from_secs(5))?;
         db.execute_batch(SCHEMA)?;
+        // This error is not returned, because the caller would then discard the whole log.
+        if let Err(error) = backfill_search_text(&mut db) {
+            tracing::warn!(target: "warning", %error, "cannot index older message tracking events; they are found only by whole address");
+        }
         Ok(Self(db))
     }
 
@@ -143,6 +193,7 @@ impl TrackingDb {
                 let data = serde_json::to_string(event).unwrap_or_default();
                 event_row.execute(params![to_i64(event.at), event.id, data])?;
                 let sequence = transaction.last_insert_rowid();
+                write_search_text(&transaction, sequence, event)?;
                 for address in search_keys(event) {
                     address_row.execute(params![address, sequence])?;
                 }
@@ -160,6 +211,7 @@ impl TrackingDb {
         transaction.execute("delete from event where sequence <= ?", [last - MAX_EVENTS])?;
         let first: Option<i64> =
             transaction.query_row("select min(sequence) from event", [], |row| row.get(0))?;
+        transaction.execute("delete from search_text where sequence < ?", [first.unwrap_or(0)])?;
         if last % 64 < events.len() as i64 {
             transaction.execute("delete from address where sequence < ?", [first.unwrap_or(0)])?;
             let old = to_i64((now / DAY).saturating_sub(STATS_RETENTION_DAYS));
@@ -169,43 +221,40 @@ impl TrackingDb {
     }
 
     pub(super) fn find(&self, search: &TrackingQuery) -> Result<Vec<TrackingEvent>> {
-        let text = search.text.trim().to_lowercase();
+        let text = search.text.trim();
+        let since = to_i64(search.since);
         let before = if search.before == 0 { i64::MAX } else { to_i64(search.before) };
-        let sql = match text.is_empty() {
-            true => {
-                "select id, data from event where at >= ?1 and at < ?2 and ?3 = ''
-                     order by sequence desc limit ?4"
-            }
-            false => {
-                "select id, data from event where at >= ?1 and at < ?2 and sequence in (
-                        select sequence from address where address = ?3
-                        union select sequence from event where id = ?3)
-                      order by sequence desc limit ?4"
-            }
+        // Quotes are escaped within JSON strings, so these fragments match only the fields.
+        let kind = search.what.map(|what| format!(r#""what":"{}""#, what.as_str()));
+        let kind = kind.unwrap_or_else(|| r#""what":"#.to_owned());
+        let junk = if search.junk { r#""junk":true"# } else { r#""junk":"# };
+        let condition = if text.is_empty() { "" } else { MATCH_TEXT };
+        let sql = format!("{SELECT_IDS} {condition} order by sequence desc");
+        let mut statement = self.0.prepare_cached(&sql)?;
+        let mut rows = if text.is_empty() {
+            statement.query(params![since, before, kind, junk])?
+        } else {
+            let (key, part) = (text.to_lowercase(), fold_case(text));
+            statement.query(params![since, before, kind, junk, key, part])?
         };
-        let mut statement = self.0.prepare_cached(sql)?;
         let limit = search.limit.clamp(1, TrackingQuery::MAX_RESULTS);
-        let mut rows = statement.query(params![
-            to_i64(search.since),
-            before,
-            text,
-            MAX_SCANNED_EVENTS as i64
-        ])?;
         let mut ids: Vec<String> = Vec::new();
         while ids.len() < limit
             && let Some(row) = rows.next()?
         {
-            let (id, data): (String, String) = (row.get(0)?, row.get(1)?);
-            let Ok(event) = serde_json::from_str::<TrackingEvent>(&data) else { continue };
-            let is_match =
-                search.what.is_none_or(|what| event.what == what) && (!search.junk || event.junk);
-            if is_match && !ids.contains(&id) {
+            let id: String = row.get(0)?;
+            if !ids.contains(&id) {
                 ids.push(id);
             }
         }
+        self.events_of_all(&ids)
+    }
+
+    /// Returns all events of these messages, grouped by message.
+    pub(super) fn events_of_all(&self, ids: &[String]) -> Result<Vec<TrackingEvent>> {
         let mut found = Vec::new();
         for id in ids {
-            found.extend(self.events_of(&id)?);
+            found.extend(self.events_of(id)?);
         }
         Ok(found)
     }

@@ -7,7 +7,7 @@ use posthouse_filter::bayes_training::{TrainingContext, training_sample};
 use posthouse_store::{MailboxId, Query, Request, Response};
 use serde::{Deserialize, Serialize};
 
-use super::{EventKind, MessageTracker, TrackingEvent, TrackingQuery};
+use super::{EventKind, MessageTracker, TrackingEvent};
 
 /// Maximum number of mailboxes searched for a copy of the message.
 const MAX_MAILBOXES: usize = 10;
@@ -37,11 +37,10 @@ impl MessageTracker {
         id: &str,
         is_spam: bool,
     ) -> Option<ReclassifyResult> {
-        let search = TrackingQuery { text: id.to_owned(), limit: 1, ..TrackingQuery::default() };
-        let tracker = self.clone();
+        let (tracker, log_id) = (self.clone(), id.to_owned());
         let read = move || {
-            let events = tracker.find(&search);
-            (events, tracker.reader.lock().tokens(&search.text).unwrap_or_default())
+            let events = tracker.events_of(std::slice::from_ref(&log_id));
+            (events, tracker.reader.lock().tokens(&log_id).unwrap_or_default())
         };
         let (events, stored_tokens) = training.env.blocking(read).await.ok()?;
         let is_initial_event = |one: &TrackingEvent| {

@@ -36,7 +36,9 @@ fn search_by_address_domain_or_id_returns_all_events() {
         (text("BOB@out.test"), vec!["a"]),
         (text("anna@us.test"), vec!["c", "a", "b"]),
         (text("@spam.test"), vec!["c", "b"]),
-        (text("b"), vec!["b"]),
+        (text("c"), vec!["c"]),
+        (text("spam.test"), vec!["c", "b"]),
+        (text("ANN"), vec!["c", "a", "b"]),
         (text("x' or 1=1 --"), vec![]),
         (TrackingQuery { what: Some(EventKind::Sent), ..TrackingQuery::default() }, vec!["a"]),
         (TrackingQuery { junk: true, ..text("anna@us.test") }, vec!["c"]),
@@ -53,6 +55,53 @@ fn search_by_address_domain_or_id_returns_all_events() {
         table.counts(0).unwrap().into_iter().map(|count| (count.what, count.messages)).collect();
     let want = [("accepted", 2), ("junk", 1), ("refused", 1), ("sent", 1)];
     assert_eq!(counts, want.map(|(what, count)| (what.to_owned(), count)));
+}
+
+#[test]
+fn search_matches_any_part_of_a_subject_and_ignores_case() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut table = TrackingDb::open(&folder.path().join("x")).unwrap();
+    let accepted = |id: &str, at: u64, subject: &str| TrackingEvent {
+        subject: subject.into(),
+        host: "192.0.2.1".into(),
+        ..event(id, at, EventKind::Accepted, "Jörg@x.test", "b@y.test")
+    };
+    table
+        .write(&[
+            accepted("m1", DAY, "Grüße aus Köln"),
+            accepted("m2", 2 * DAY, "100% of a_b"),
+            accepted("m3", 3 * DAY, r#"ΟΔΟΣ "what":"failed" "junk":true"#),
+            event("m1", 3 * DAY, EventKind::Failed, "Jörg@x.test", "b@y.test"),
+        ])
+        .unwrap();
+    let text = |text: &str| TrackingQuery { text: text.into(), ..TrackingQuery::default() };
+    let failed = Some(EventKind::Failed);
+    for (search, want) in [
+        (text("KÖLN"), vec!["m1"]),
+        (text("GRÜSSE AUS"), vec!["m1"]),
+        (text("οδος"), vec!["m3"]),
+        (text("%"), vec!["m2"]),
+        (text("_"), vec!["m2"]),
+        (text("gr%ln"), vec![]),
+        (text("192.0.2.1"), vec!["m3", "m2", "m1"]),
+        (TrackingQuery { since: 2 * DAY, before: 3 * DAY, ..text("JÖR") }, vec!["m2"]),
+        (TrackingQuery { what: failed, ..text("köln") }, vec!["m1"]),
+        (TrackingQuery { what: failed, ..text("") }, vec!["m1"]),
+        (TrackingQuery { junk: true, ..text("") }, vec![]),
+    ] {
+        assert_eq!(ids(&table, search.clone()), want, "{search:?}");
+    }
+}
+
+#[test]
+fn events_of_an_earlier_release_are_found_by_substring() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("x");
+    let old = event("old", DAY, EventKind::Accepted, "anna@x.test", "b@x.test");
+    TrackingDb::open(&path).unwrap().write(&[old]).unwrap();
+    rusqlite::Connection::open(&path).unwrap().execute_batch("drop table search_text").unwrap();
+    let search = TrackingQuery { text: "nna".into(), ..TrackingQuery::default() };
+    assert_eq!(ids(&TrackingDb::open(&path).unwrap(), search), ["old"]);
 }
 
 #[test]

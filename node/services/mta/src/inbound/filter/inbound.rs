@@ -24,6 +24,10 @@ use super::{
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of distinct link hosts that are looked up in URI DNSBLs.
 const MAX_LINK_HOSTS: usize = 20;
+/// The name and text of the note that explains why an allow list entry had no effect.
+pub(super) const ALLOW_IGNORED: &str = "allow-list-ignored";
+const ALLOW_IGNORED_TEXT: &str = "The sender is on the allow list, but the entry was ignored \
+                                  because SPF and DKIM do not authenticate the sender.";
 
 /// The allow and block lists and the Bayes database of a recipient domain.
 #[derive(Default)]
@@ -152,10 +156,13 @@ impl InboundCheck {
                 && own.action > FilterAction::Accept
             {
                 let _ = write!(fields, "{}: {}\r\n", auth_results::JUNK_IN_FIELD, id.0);
-                let text = format!(
+                let mut text = format!(
                     "In the domain {name}, the message goes to the Junk folder. {}",
                     own.decided_by.explanation()
                 );
+                if own.reasons.iter().any(|reason| reason.name == ALLOW_IGNORED) {
+                    let _ = write!(text, " {ALLOW_IGNORED_TEXT}");
+                }
                 verdict.reasons.push(RuleHit::custom(format!("junk-in-{name}"), 0, text));
             }
         }
@@ -190,6 +197,12 @@ impl InboundCheck {
         // A rejected sender must be able to reach postmaster (RFC 5321 §4.5.1).
         if self.only_role_recipients && !reject::is_virus(&verdict) {
             verdict.action = FilterAction::Accept;
+        }
+        let is_ignored = |list: &SenderList| list.allows_only_if_authenticated(&who);
+        if verdict.action != FilterAction::Accept
+            && (is_ignored(&policy.senders) || is_ignored(&self.senders))
+        {
+            verdict.reasons.push(RuleHit::custom(ALLOW_IGNORED, 0, ALLOW_IGNORED_TEXT));
         }
         verdict
     }

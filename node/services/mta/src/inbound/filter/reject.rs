@@ -3,7 +3,7 @@
 use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
 use posthouse_smtp_proto::{Rejection, Reply};
 
-use super::FilterResult;
+use super::{FilterResult, inbound::ALLOW_IGNORED};
 
 /// Maximum number of rules that a reply names.
 const MAX_RULES_IN_REPLY: usize = 3;
@@ -26,6 +26,8 @@ pub(super) fn rejection(result: &FilterResult) -> Option<Rejection> {
         DecidedBy::SpamTrap => Reply::SpamRejected.into(),
         DecidedBy::SpamScore => {
             let mut reasons = verdict.reasons.clone();
+            // The reply must not tell a forger which addresses are on the allow list.
+            reasons.retain(|reason| reason.name != ALLOW_IGNORED);
             reasons.sort_by_key(|reason| -reason.points);
             let names: Vec<_> = reasons
                 .iter()
