@@ -115,7 +115,9 @@ pub use migrations::{
 };
 pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 pub use proxy_auth::{ProxyInput, ProxyView};
-pub use queue::{QueueEntry, QueueRecipient};
+pub use queue::{
+    QueueAction, QueueBatch, QueueBatchResult, QueueEntry, QueueMatch, QueueMatches, QueueRecipient,
+};
 pub use recoverable_items::{
     FolderContentKind, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,
     MailboxAuditList, OriginalFolderView, RecoverableFolderList, RecoverableFolderView,

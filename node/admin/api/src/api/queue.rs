@@ -1,5 +1,8 @@
 //! Endpoints for the mail queue.
 
+mod batch;
+mod search;
+
 use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};

@@ -392,6 +392,54 @@ async fn demo_users_have_mail_and_can_log_in() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_queue_is_searched_and_changed_in_batches() {
+    use posthouse_store::{Envelope, Message, RelayRecipient};
+    let (node, mut admin) = started().await;
+    for (sender, subject) in
+        [("mallory", "Win 100%"), ("anna", "=?utf-8?q?Gr=C3=BC=C3=9Fe?="), ("mallory", "Win")]
+    {
+        let envelope = Envelope {
+            sender: format!("{sender}@example.test"),
+            envelope_id: None,
+            return_full: false,
+            eight_bit: false,
+            utf8: false,
+        };
+        let to = RelayRecipient { address: "bob@far.test".to_owned(), original: None, notify: 6 };
+        let message = Message(format!("Subject: {subject}\r\n\r\nhello\r\n").into());
+        let request = Request::Deliver { envelope, local: Vec::new(), relay: vec![to], message };
+        node.context.stores.request(request).await.unwrap();
+    }
+    for (query, subjects) in [
+        ("text=FAR.test", json!(["Win 100%", "Grüße", "Win"])),
+        ("text=MALL", json!(["Win 100%", "Win"])),
+        ("text=GR%C3%9CSSE", json!(["Grüße"])),
+        ("text=%25", json!(["Win 100%"])),
+        ("text=_", json!([])),
+        ("after=2", json!(["Win"])),
+    ] {
+        let found = expect(admin.get(&format!("/api/v1/queue/search?{query}")).await, 200);
+        let items = found["items"].as_array().unwrap();
+        let listed: Vec<Value> = items.iter().map(|item| item["subject"].clone()).collect();
+        assert_eq!(json!(listed), subjects, "{query}");
+        assert_eq!((&found["next"], &found["incomplete"]), (&Value::Null, &json!(false)));
+    }
+    let path = "/api/v1/queue/batch";
+    for ids in [Vec::new(), (1..=101).collect::<Vec<u64>>()] {
+        let body = json!({"action": "delete", "ids": ids});
+        assert_eq!(expect(admin.send("POST", path, Some(body)).await, 422)["field"], "ids");
+    }
+    for (action, left) in [("retry", 3), ("delete", 1)] {
+        let body = json!({"action": action, "ids": [1, 3, 3, 77, 1_u64 << 40]});
+        let result = expect(admin.send("POST", path, Some(body)).await, 200);
+        assert_eq!(result, json!({"done": 2, "missing": 2, "failed": 0, "error": null}));
+        let queue = expect(admin.get("/api/v1/queue").await, 200);
+        assert_eq!(queue.as_array().unwrap().len(), left);
+    }
+    assert_eq!(expect(admin.get("/api/v1/queue").await, 200)[0]["sender"], "anna@example.test");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_queue_is_listed_retried_and_emptied() {
     use posthouse_store::{Envelope, Message, RelayRecipient};
     let (node, mut admin) = started().await;
