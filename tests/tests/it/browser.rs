@@ -170,6 +170,16 @@ fn web_ui_manages_rules_templates_and_user_imports() -> Result<()> {
 }
 
 #[test]
+fn web_ui_manages_users_on_their_own_pages() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("users.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
+    run(&mut command, "the user page and list")
+}
+
+#[test]
 fn web_ui_manages_service_accounts_and_certificates() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -52,6 +52,9 @@ pub struct UserView {
     /// The storage quota in bytes; 0 means unlimited. If null, the setting `mailbox.quota_bytes`
     /// applies.
     pub quota_bytes: Option<u64>,
+    /// The storage quota in bytes that applies, which is the user's own or the default; null means
+    /// unlimited.
+    pub effective_quota_bytes: Option<u64>,
     /// The maximum number of items; null means unlimited.
     pub quota_items: Option<u64>,
     /// Whether the user can exchange mail only within the user's own domain.
@@ -64,10 +67,11 @@ pub struct UserView {
     pub max_message_bytes: Option<u64>,
     /// The store that holds the mailbox, if any.
     pub store: Option<u64>,
-    /// The bytes in use. Present only when a single user is requested.
+    /// The bytes in use. Absent in the response to a change, and if the mailbox's store does not
+    /// respond.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub used_bytes: Option<u64>,
-    /// The number of items. Present only when a single user is requested.
+    /// The number of items. Present whenever `used_bytes` is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub used_items: Option<u64>,
     /// Whether the user has a photo. Present only when a single user is requested.
@@ -168,6 +172,9 @@ pub struct RemovalView {
     pub bytes: u64,
     /// The mailbox transfer, if any.
     pub successor: Option<MailboxTransferView>,
+    /// The addresses that become aliases of the recipient because of `keep_addresses`.
+    #[serde(default)]
+    pub aliases: Vec<String>,
 }
 
 /// The transfer of a removed user's mailbox to another user.

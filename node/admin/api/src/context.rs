@@ -4,6 +4,7 @@ mod backups;
 mod cluster;
 mod mail;
 mod updates;
+mod usage;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
@@ -18,6 +19,8 @@ pub use backups::{BackupBytes, BackupControl, BackupRequest, Backups, NoBackups}
 pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster, PeerHealth};
 pub use mail::{MailControl, NoMail};
 pub use updates::{NoUpdates, UpdateControl};
+pub(crate) use usage::UsageByAccount;
+pub use usage::UsageCache;
 
 /// The services that the admin API uses. It is created once at start-up.
 pub struct HttpContext {
@@ -26,6 +29,8 @@ pub struct HttpContext {
     pub auth: Authenticator,
     /// Mailboxes and spool.
     pub stores: Stores,
+    /// Recently read mailbox usage.
+    pub usage_cache: UsageCache,
     /// Certificates of this node's listeners.
     pub tls: ServerTls,
     /// The clock, the disk and the source of randomness.

@@ -31,7 +31,7 @@ pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,
     ClusterResult, HttpContext, MailControl, NoBackups, NoCluster, NoMail, NoUpdates, PeerHealth,
-    SourceControl, UnboundPort, UpdateControl,
+    SourceControl, UnboundPort, UpdateControl, UsageCache,
 };
 pub use jmap::with_jmap;
 pub use openapi::openapi;

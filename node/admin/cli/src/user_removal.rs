@@ -16,17 +16,23 @@ pub struct RemoveUser {
     /// Transfer the mailbox to this user (login name or address), as a folder with subfolders.
     #[arg(long, value_name = "USER")]
     mail_to: Option<String>,
+    /// Keep the user's addresses as aliases of the user who receives the mailbox.
+    #[arg(long, requires = "mail_to")]
+    keep_addresses: bool,
     /// Show what would be done without doing it.
     #[arg(long)]
     dry_run: bool,
 }
 
 pub(super) async fn remove(session: &CliSession, arguments: RemoveUser) -> Result<()> {
-    let RemoveUser { name, with_mailbox, mail_to, dry_run } = arguments;
+    let RemoveUser { name, with_mailbox, mail_to, keep_addresses, dry_run } = arguments;
     let id = session.id("users", &name).await?;
     let mut path = format!("users/{id}?remove_mailbox={with_mailbox}&dry_run={dry_run}");
     if let Some(transfer_target) = &mail_to {
         path += &format!("&mail_to={}", session.id("users", transfer_target).await?);
+    }
+    if keep_addresses {
+        path += "&keep_addresses=true";
     }
     let response = session.delete_as::<Option<RemovalView>>(&path).await?;
     let text = describe_removal(&name, response.as_ref(), with_mailbox, dry_run);
@@ -42,7 +48,7 @@ fn describe_removal(
 ) -> String {
     let Some(removal) = removal else { return format!("{name} was removed.") };
     let mailbox = format!("{} messages, {}", removal.messages, format_size(removal.bytes));
-    let done = match (&removal.successor, removal.stays) {
+    let mut done = match (&removal.successor, removal.stays) {
         (Some(transfer), _) => format!(
             "{name} can no longer sign in. {} receives the mailbox ({mailbox}) as the folder \"{}\"; then the account is removed.\n\
              To show the progress: posthouse user show {name}",
@@ -63,6 +69,9 @@ fn describe_removal(
         }
         _ => return format!("{name} was removed."),
     };
+    for alias in &removal.aliases {
+        done += &format!("\n{alias} becomes an alias of the recipient.");
+    }
     match dry_run {
         true => {
             format!("The command would have this effect:\n{done}\nNothing was changed (--dry-run).")

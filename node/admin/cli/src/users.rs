@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
+    cluster_status::format_size,
     format_utc,
     leavers::{self, LeaverArguments},
     output::TableColumn,
@@ -29,6 +30,8 @@ const USERS: &[TableColumn<UserView>] = &[
     ("ENABLED", |user| json!(user.account.enabled)),
     ("SYNCHRONISED", |user| json!(user.account.mapped)),
     ("RIGHTS", |user| json!(user.effective_rights)),
+    ("SIZE", |user| json!(user.used_bytes.map(format_size))),
+    ("QUOTA", |user| json!(user.effective_quota_bytes.map(format_size))),
     ("LAST SIGN-IN", |user| json!(user.last_login.map(format_utc))),
 ];
 

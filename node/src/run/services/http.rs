@@ -75,6 +75,7 @@ fn api_context(node: &NodeResources<'_>, components: &ServiceComponents) -> Resu
         directory,
         auth,
         stores,
+        usage_cache: Default::default(),
         tls: tls.clone(),
         host: node.config.host.clone(),
         version: VERSION.to_owned(),

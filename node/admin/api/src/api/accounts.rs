@@ -13,7 +13,7 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{escalation, rights::effective_rights};
-use crate::{Caller, HttpContext, Problem, validate};
+use crate::{Caller, HttpContext, Problem, context::UsageByAccount, validate};
 
 /// Paging, filtering and sorting of a list.
 #[derive(Deserialize, IntoParams)]
@@ -43,6 +43,10 @@ impl Page {
 
     const fn default_limit() -> usize {
         50
+    }
+
+    pub(super) fn is_sorted_by_usage(&self) -> bool {
+        self.sort.is_some_and(super::sort::SortBy::needs_usage)
     }
 }
 
@@ -104,6 +108,18 @@ pub(crate) fn list_filtered(
     page: &Page,
     filter: AccountFilter,
 ) -> (Vec<Arc<Account>>, usize) {
+    list_with_usage(context, caller, kind, page, filter, &UsageByAccount::new())
+}
+
+/// Works like [`list_filtered`], and can sort by the given mailbox usage.
+pub(super) fn list_with_usage(
+    context: &HttpContext,
+    caller: &Caller,
+    kind: &'static str,
+    page: &Page,
+    filter: AccountFilter,
+    usage: &UsageByAccount,
+) -> (Vec<Arc<Account>>, usize) {
     let wanted = page.domain.map(DomainId);
     if let (Some(own), Some(wanted)) = (caller.domain_scope(), wanted)
         && own != wanted
@@ -119,7 +135,7 @@ pub(crate) fn list_filtered(
         ..filter
     };
     match page.sort {
-        Some(sort) => sort.list(context, &listing, page.descending),
+        Some(sort) => sort.list(context, &listing, usage, page.descending),
         None => context.directory.list(&listing),
     }
 }

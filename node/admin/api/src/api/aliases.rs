@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{AliasInput, AliasPage, AliasView, DeadTarget};
-use posthouse_directory::{Account, AccountKind, AliasInfo, DomainId};
+use posthouse_api_types::{AccountInput, AliasInput, AliasPage, AliasView, DeadTarget};
+use posthouse_directory::{Account, AccountKind, AliasInfo, DomainId, name};
 use posthouse_retention::retained::FormerAddresses;
 use uuid::Uuid;
 
@@ -106,6 +106,52 @@ pub(super) fn is_restricted_list_in_other_domain(
     };
     let list = closed.and_then(|list| context.directory.account(list));
     list.is_some_and(|list| !caller.can_see(list.domain))
+}
+
+/// Returns the aliases that redirect a user's addresses to `recipient`. They are not stored yet.
+pub(super) fn plan_redirection(
+    context: &HttpContext,
+    caller: &Caller,
+    user: &Account,
+    recipient: &Account,
+) -> Result<Vec<Account>, Problem> {
+    let target = context.directory.address_of(recipient).ok_or_else(|| {
+        Problem::invalid("mail_to", "the recipient has no address to which an alias could deliver")
+    })?;
+    let mut planned: Vec<Account> = Vec::new();
+    for address in context.directory.addresses_of(user.id) {
+        let Some((local, host)) = name::split(&address) else { continue };
+        let Some(domain) = context.directory.domain_by_name(&host) else { continue };
+        let is_planned =
+            planned.iter().any(|alias| alias.domain == domain.id && alias.name == local);
+        if is_planned || has_alias_or_group(context, domain.id, &local, &address) {
+            continue;
+        }
+        if name::pattern(&local).is_none()
+            || name::is_wildcard(&local)
+            || !caller.can_see(domain.id)
+        {
+            let text = format!("you cannot create an alias for the address {address}");
+            return Err(Problem::invalid("keep_addresses", text)
+                .remedy("Remove this address from the user, or do not keep the addresses."));
+        }
+        let input = AccountInput { domain: Some(domain.id.0), ..AccountInput::named(local) };
+        let kind = AccountKind::Alias(AliasInfo { targets: vec![target.clone()] });
+        planned.push(accounts::build(context, caller, None, &input, kind)?);
+    }
+    Ok(planned)
+}
+
+/// Returns whether an address already reaches other recipients. A new alias would add a target to
+/// an existing alias, and would take the mail away from a group.
+fn has_alias_or_group(context: &HttpContext, domain: DomainId, local: &str, address: &str) -> bool {
+    let named = context.directory.entries_by_name(domain, local);
+    let owners = context.directory.accounts_by_address(address);
+    named
+        .iter()
+        .filter_map(|entry| entry.account())
+        .any(|account| matches!(account.kind, AccountKind::Alias(_)))
+        || owners.iter().any(|account| matches!(account.kind, AccountKind::Group(_)))
 }
 
 /// Lists aliases.

@@ -19,7 +19,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{accounts, rights::effective_rights};
+use super::{accounts, aliases, rights::effective_rights};
 use crate::{
     Caller, HttpContext, Problem,
     problem::{Params, PathParams},
@@ -40,6 +40,10 @@ pub(crate) struct RemovalParams {
     /// The user who receives the mailbox as a folder with subfolders. The account is removed once
     /// all messages have been transferred.
     mail_to: Option<Uuid>,
+    /// With `mail_to`, turns the user's addresses into aliases of that recipient. An address that
+    /// an alias or a group already has is left as it is.
+    #[serde(default)]
+    keep_addresses: bool,
     /// Validates the request and reports what would be done, without changing anything.
     #[serde(default)]
     dry_run: bool,
@@ -107,8 +111,10 @@ async fn remove_user(
     let account = accounts::find_modifiable(&context, &caller, "user", id)?;
     let stays = exists_in_source(&context, &account);
     check(&context, &account, &removal, stays)?;
-    let mut view = RemovalView { stays, messages: 0, bytes: 0, successor: None };
+    let mut view =
+        RemovalView { stays, messages: 0, bytes: 0, successor: None, aliases: Vec::new() };
     let mut transfer = None;
+    let mut new_aliases = Vec::new();
     if removal.dry_run || removal.mail_to.is_some() {
         let (_, used) = usage(&context, account.id).await?;
         (view.messages, view.bytes) = (used.items, used.bytes);
@@ -124,13 +130,20 @@ async fn remove_user(
             .await?;
             view.successor = Some(transfer_view(&context, found.clone()));
             transfer = Some(found);
+            if removal.keep_addresses {
+                new_aliases = aliases::plan_redirection(&context, &caller, &account, &target)?;
+                view.aliases = new_aliases
+                    .iter()
+                    .map(|alias| accounts::qualified_name(&context, alias))
+                    .collect();
+            }
         }
     }
     if removal.dry_run {
         return Ok(Json(view).into_response());
     }
     if let Some(transfer) = transfer {
-        start_transfer(&context, &caller, &account, &transfer).await?;
+        start_transfer(&context, &caller, &account, &transfer, new_aliases).await?;
         return Ok(Json(view).into_response());
     }
     if stays {
@@ -166,6 +179,10 @@ fn check(
             "mail_to",
             "a mailbox can be either deleted or transferred to another user, not both",
         ));
+    }
+    if removal.keep_addresses && removal.mail_to.is_none() {
+        let text = "addresses can be kept only if the mailbox is transferred to another user";
+        return Err(Problem::invalid("keep_addresses", text));
     }
     if stays && with_mailbox {
         let text = format!(
@@ -284,6 +301,7 @@ async fn start_transfer(
     caller: &Caller,
     account: &Account,
     transfer: &MailboxTransfer,
+    new_aliases: Vec<Account>,
 ) -> Result<(), Problem> {
     let (name, to) =
         (address_or_name(context, account), transfer_view(context, transfer.clone()).name);
@@ -292,11 +310,13 @@ async fn start_transfer(
         transfer.folder
     );
     let state = AccountState::Disabled("being removed".to_owned());
-    let changes = vec![
+    let mut changes = vec![
         Change::SetState { account: account.id, state },
         transfer.set(account.id),
         Change::Audit(text),
     ];
+    // An alias takes precedence over a user, so the addresses work throughout the transfer.
+    changes.extend(new_aliases.into_iter().map(|alias| Change::PutAccount(Box::new(alias))));
     context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
     Ok(())
 }

@@ -9,7 +9,10 @@ use posthouse_directory::{
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::HttpContext;
+use crate::{HttpContext, context::UsageByAccount};
+
+/// The share of a quota is compared in units of 0.001%.
+const QUOTA_SHARE_SCALE: u64 = 100_000;
 
 /// The sort key for a list of accounts. Ties are ordered by login name.
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
@@ -42,10 +45,31 @@ pub(crate) enum SortBy {
     Company,
     /// Location of a room or equipment.
     Place,
+    /// Size of a user's mailbox. Unknown sizes come first.
+    UsedBytes,
+    /// Storage quota of a user. Unlimited mailboxes come last.
+    QuotaBytes,
+    /// Share of the storage quota that a user has used. Unknown and unlimited mailboxes come first.
+    QuotaUsed,
 }
 
 impl SortBy {
-    fn key(self, context: &HttpContext, account: &AccountView<'_>) -> (u64, String) {
+    /// Returns whether the order depends on mailbox usage.
+    pub(super) const fn needs_usage(self) -> bool {
+        matches!(self, Self::UsedBytes | Self::QuotaUsed)
+    }
+
+    fn key(
+        self,
+        context: &HttpContext,
+        usage: &UsageByAccount,
+        account: &AccountView<'_>,
+    ) -> (u64, String) {
+        let used = || usage.get(&account.id).map(|usage| usage.bytes);
+        let quota = || {
+            let account = context.directory.account(account.id)?;
+            context.directory.quota(&account).0
+        };
         let text = |text: &str| (0, sort_key(text));
         let first = |one: &str, other: &str| text(if one.is_empty() { other } else { one });
         let number = |number| (number, String::new());
@@ -70,6 +94,11 @@ impl SortBy {
             (Self::Company, _) => text(account.person().company),
             (Self::Place, AccountKindView::Resource(resource)) => text(resource.place),
             (Self::Targets | Self::Place, _) => number(0),
+            (Self::UsedBytes, _) => number(used().map_or(0, |bytes| bytes + 1)),
+            (Self::QuotaBytes, _) => number(quota().unwrap_or(u64::MAX)),
+            (Self::QuotaUsed, _) => number(used().zip(quota()).map_or(0, |(used, quota)| {
+                used.saturating_mul(QUOTA_SHARE_SCALE) / quota.max(1) + 1
+            })),
         }
     }
 
@@ -78,12 +107,13 @@ impl SortBy {
         self,
         context: &HttpContext,
         listing: &AccountFilter,
+        usage: &UsageByAccount,
         descending: bool,
     ) -> (Vec<Arc<Account>>, usize) {
         if descending {
-            context.directory.list_by(listing, |account| Reverse(self.key(context, account)))
+            context.directory.list_by(listing, |account| Reverse(self.key(context, usage, account)))
         } else {
-            context.directory.list_by(listing, |account| self.key(context, account))
+            context.directory.list_by(listing, |account| self.key(context, usage, account))
         }
     }
 }

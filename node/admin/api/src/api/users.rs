@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     Caller, HttpContext, Input, Problem,
+    context::UsageByAccount,
     problem::{Params, PathParams},
 };
 
@@ -65,6 +66,7 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         rights: user.rights.into(),
         effective_rights: context.directory.rights(account.id).into(),
         quota_bytes: user.quota_bytes.map(|bytes| if bytes < User::UNLIMITED { bytes } else { 0 }),
+        effective_quota_bytes: context.directory.quota(account).0,
         quota_items: user.quota_items.filter(|items| *items > 0),
         own_domain_only: limits.own_domain_only,
         effective_own_domain_only: effective.own_domain_only,
@@ -96,7 +98,19 @@ fn mail_limits(input: &UserInput) -> MailLimits {
     }
 }
 
-/// Lists users.
+/// Returns the mailbox usage of all users who are visible to the caller.
+async fn usage_of_visible_users(context: &HttpContext, caller: &Caller) -> UsageByAccount {
+    let ids: Vec<AccountId> = context
+        .directory
+        .users()
+        .filter(|user| caller.can_see(user.domain))
+        .map(|user| user.id)
+        .collect();
+    context.mailbox_usage(&ids).await
+}
+
+/// Lists users with their mailbox usage. If more than 1,000 users are sorted by usage, the usage
+/// can be up to a minute old.
 #[operation(GET "/users", SeeAccounts, tag = "users", params(Page, IdleParams))]
 async fn list_users(
     State(context): State<Arc<HttpContext>>,
@@ -111,9 +125,25 @@ async fn list_users(
         AccountFilter { created_before: Some(since), excluded, ..AccountFilter::default() }
     });
     let filter = filter.unwrap_or_default();
-    let (found, total) = accounts::list_filtered(&context, &caller, "user", &page, filter);
-    let items = found.iter().map(|account| user_view(&context, account)).collect();
-    Json(UserPage { items, total })
+    let mut usage = UsageByAccount::new();
+    if page.is_sorted_by_usage() {
+        usage = usage_of_visible_users(&context, &caller).await;
+    }
+    let (found, total) =
+        accounts::list_with_usage(&context, &caller, "user", &page, filter, &usage);
+    if !page.is_sorted_by_usage() {
+        let ids: Vec<AccountId> = found.iter().map(|account| account.id).collect();
+        usage = context.mailbox_usage(&ids).await;
+    }
+    let items = found.iter().map(|account| {
+        let used = usage.get(&account.id);
+        UserView {
+            used_bytes: used.map(|used| used.bytes),
+            used_items: used.map(|used| used.items),
+            ..user_view(&context, account)
+        }
+    });
+    Json(UserPage { items: items.collect(), total })
 }
 
 /// Returns a user with the mailbox usage.

@@ -14,4 +14,5 @@ mod relay;
 mod session;
 mod sharing;
 mod support;
+mod users;
 mod webmail;

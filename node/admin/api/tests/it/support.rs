@@ -149,6 +149,7 @@ impl TestNode {
         let tls = ServerTls::new(certificate.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
         let context = Arc::new(HttpContext {
             tls,
+            usage_cache: Default::default(),
             directory,
             auth,
             stores: Stores::single(store),
