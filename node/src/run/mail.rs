@@ -1,6 +1,6 @@
 //! The mail operations of the admin API, and a daily check of the DNS records of all domains.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_api::MailControl;
@@ -9,7 +9,7 @@ use posthouse_api_types::{
     MailReport, MessageList, MessageSearch, RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
-use posthouse_directory::{DomainId, EtrnServer, Relay};
+use posthouse_directory::{Domain, DomainId, EtrnServer, Relay};
 use posthouse_jobs::Job;
 use posthouse_mta::{DnsRecord, RecordState};
 use tokio_util::sync::CancellationToken;
@@ -27,6 +27,8 @@ pub(super) struct MailService {
     cluster: Arc<Cluster>,
     /// The warnings from the last DNS check.
     missing: Arc<Mutex<Vec<String>>>,
+    /// The domains whose required records were all correct at their last check.
+    verified: Arc<Mutex<HashSet<DomainId>>>,
 }
 
 fn view(record: DnsRecord) -> DnsRecordView {
@@ -65,9 +67,27 @@ fn dns_warning(domain: &str, records: &[DnsRecord]) -> Option<String> {
     })
 }
 
+/// Returns whether all required records are correct. A record whose lookup failed is not, and a node
+/// without a resolver returns no records.
+fn are_verified(records: &[DnsRecord]) -> bool {
+    !records.is_empty()
+        && records.iter().all(|record| !record.needed || record.state == RecordState::Right)
+}
+
 impl MailService {
     pub(super) fn new(mta: Arc<posthouse_mta::Mta>, cluster: Arc<Cluster>) -> Self {
-        Self { mta, cluster, missing: Arc::default() }
+        Self { mta, cluster, missing: Arc::default(), verified: Arc::default() }
+    }
+
+    /// Looks up the records of a domain, and remembers the result for the go-live checklist.
+    async fn check_dns(&self, domain: &Domain) -> Vec<DnsRecord> {
+        let records = self.mta.dns_records(domain).await;
+        if are_verified(&records) {
+            self.verified.lock().insert(domain.id);
+        } else {
+            self.verified.lock().remove(&domain.id);
+        }
+        records
     }
 
     /// Checks the DNS records of all domains once a day, until `stop` is cancelled.
@@ -78,7 +98,7 @@ impl MailService {
         while job.next_run().await {
             let mut missing = Vec::new();
             for domain in self.cluster.directory().domains() {
-                missing.extend(dns_warning(&domain.name, &self.mta.dns_records(&domain).await));
+                missing.extend(dns_warning(&domain.name, &self.check_dns(&domain).await));
             }
             for text in &missing {
                 tracing::warn!(target: "warning", "{text}");
@@ -96,7 +116,7 @@ impl MailControl for MailService {
             let Some(domain) = domains.into_iter().find(|one| one.id == domain) else {
                 return Vec::new();
             };
-            let records = this.mta.dns_records(&domain).await;
+            let records = this.check_dns(&domain).await;
             let prefix = format!("the DNS records of {} ", domain.name);
             let warning = dns_warning(&domain.name, &records);
             let mut missing = this.missing.lock();
@@ -109,6 +129,10 @@ impl MailControl for MailService {
 
     fn missing_records(&self) -> Vec<String> {
         self.missing.lock().clone()
+    }
+
+    fn has_verified_records(&self, domain: DomainId) -> bool {
+        self.verified.lock().contains(&domain)
     }
 
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest> {
@@ -188,5 +212,8 @@ mod tests {
         let text = dns_warning("x.test", &all).unwrap();
         assert!(text.ends_with("for the Internet: MX x.test, TXT x.test"), "{text}");
         assert_eq!(dns_warning("x.test", &all[2..]), None);
+        assert!(!are_verified(&all[2..]), "a failed lookup verifies nothing");
+        assert!(!are_verified(&[]));
+        assert!(are_verified(&[record("SRV", Missing, false), record("MX", Right, true)]));
     }
 }

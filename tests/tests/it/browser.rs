@@ -50,6 +50,18 @@ fn a_domain_is_administered_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn dashboard_shows_health_and_go_live_checklist() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let target = node.scratch().join("backups");
+    fs::create_dir(&target)?;
+    let mut command = scenarios("dash.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string()).env("POSTHOUSE_PLACE", target);
+    run(&mut command, "the dashboard")
+}
+
+#[test]
 fn web_ui_manages_settings_lists_and_appearance() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -137,7 +137,7 @@ pub use sources::{
     KindName, SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview,
     SourcePreviewEntry, SourceReport, SourceView, TlsName,
 };
-pub use status::{Counts, RaftGroup, Status, StatusProblem};
+pub use status::{ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem};
 pub use templates::{Template, TemplateView};
 pub use time_ranges::{AllTimes, TimesInput, TimesView};
 pub use tls::{HandshakeFailureView, OrdersView, TlsInput, TlsView};

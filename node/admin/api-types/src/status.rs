@@ -25,6 +25,44 @@ pub struct Status {
     pub groups: Vec<RaftGroup>,
     /// The problems that need attention, most severe first.
     pub problems: Vec<StatusProblem>,
+    /// The go-live checklist. The server is ready for production when every item is done.
+    #[serde(default)]
+    pub checklist: Vec<ChecklistItem>,
+    /// When the oldest queued message was accepted; null if no message was found.
+    pub oldest_queued: Option<u64>,
+    /// Whether a store did not respond, so that its queued messages are not included.
+    #[serde(default)]
+    pub queue_incomplete: bool,
+    /// When the newest complete backup started, whether a backup job or a download; null if there
+    /// is none.
+    pub last_backup: Option<u64>,
+    /// When the TLS certificate that this node presents to clients expires.
+    pub certificate_expires: Option<u64>,
+}
+
+/// A task of the go-live checklist.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ChecklistItem {
+    /// The stable name of the task: `users`, `dns`, `certificate` or `backup`.
+    pub name: String,
+    /// What the administrator has to do.
+    pub task: String,
+    /// Whether the task is done.
+    pub state: ChecklistState,
+    /// The path of the admin console page for the task.
+    pub page: String,
+}
+
+/// The state of a task of the go-live checklist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ChecklistState {
+    /// The node has verified the task.
+    Done,
+    /// The task is not done.
+    Open,
+    /// The check has not run yet, or it gave no result.
+    Unchecked,
 }
 
 /// The numbers of accounts, domains, sources and queued messages.
@@ -94,4 +132,7 @@ pub struct StatusProblem {
     pub message: String,
     /// The suggested remedy.
     pub remedy: String,
+    /// The path of the admin console page for the remedy, such as `/backup`.
+    #[serde(default)]
+    pub page: String,
 }

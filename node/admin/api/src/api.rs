@@ -9,6 +9,7 @@ mod backup_plans;
 mod backups;
 mod bootstrap;
 mod calendars;
+mod checklist;
 mod client_certificates;
 mod cluster;
 mod connections;

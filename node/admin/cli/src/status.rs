@@ -18,14 +18,27 @@ pub(super) async fn status(session: &CliSession) -> Result<()> {
     Ok(())
 }
 
-/// Renders the status with the problems first and the Raft counters last.
+/// Renders the status with the problems and open go-live tasks first, and the Raft counters last.
 fn status_lines(mut status: Value) -> Vec<String> {
     let mut problems = status["problems"].take();
     if problems.as_array().is_none_or(Vec::is_empty) {
         problems = json!("none");
     }
     let groups = status["groups"].take();
-    let sections = [json!({ "problems": problems }), status, json!({ "raft_groups": groups })];
+    let checklist = status["checklist"].take();
+    let open_tasks: Vec<Value> = checklist
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|item| item["state"] != "done")
+        .map(|item| json!({ "task": item["task"], "state": item["state"] }))
+        .collect();
+    let sections = [
+        json!({ "problems": problems }),
+        json!({ "go_live_checklist": open_tasks }),
+        status,
+        json!({ "raft_groups": groups }),
+    ];
     sections.iter().flat_map(|section| field_lines(section, 0)).collect()
 }
 
@@ -42,6 +55,16 @@ mod tests {
             status_lines(status),
             ["problems:", "  message: disk full", "", "host: n1", "raft_groups:", "  term: 7", ""]
         );
+    }
+
+    #[test]
+    fn only_open_go_live_tasks_are_listed() {
+        let checklist = json!([
+            { "task": "Add users", "state": "done" }, { "task": "Run a backup", "state": "open" },
+        ]);
+        let text = status_lines(json!({ "problems": [], "checklist": checklist })).join("\n");
+        assert!(text.starts_with("problems: none\ngo_live_checklist:\n"), "{text}");
+        assert!(text.contains("task: Run a backup") && !text.contains("Add users"), "{text}");
     }
 
     #[test]

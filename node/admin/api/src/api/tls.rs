@@ -259,11 +259,17 @@ pub(super) async fn record_acme_consent(
 pub(super) fn problems(context: &HttpContext) -> Vec<StatusProblem> {
     let mut problems = Vec::new();
     if let Some(ExpiryWarning { critical, message, remedy, .. }) = expiry_warning(context) {
-        problems.push(StatusProblem { grave: critical, message, remedy });
+        problems.push(StatusProblem {
+            grave: critical,
+            message,
+            remedy,
+            page: "/certificate".to_owned(),
+        });
     }
     if let Some(orders) = orders(context).filter(|orders| !orders.problem.is_empty()) {
         problems.push(StatusProblem {
             grave: false,
+            page: "/certificate".to_owned(),
             message: format!("the ACME certificate order failed: {}", orders.problem),
             remedy: match orders.failures > 0 && !orders.asks_consent {
                 true => {

@@ -16,6 +16,8 @@ pub trait MailControl: Send + Sync {
     /// Returns the records that were missing or wrong at the last check, as one sentence per
     /// domain.
     fn missing_records(&self) -> Vec<String>;
+    /// Returns whether the last check found all required records of the domain to be correct.
+    fn has_verified_records(&self, domain: DomainId) -> bool;
     /// Authenticates at a relay host and checks whether it accepts the recipient. No mail is sent.
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest>;
     /// Polls a server with ETRN.
@@ -49,6 +51,10 @@ impl MailControl for NoMail {
 
     fn missing_records(&self) -> Vec<String> {
         Vec::new()
+    }
+
+    fn has_verified_records(&self, _: DomainId) -> bool {
+        false
     }
 
     fn test_relay(&self, _: Relay, _: String, _: String) -> BoxFuture<RelayTest> {

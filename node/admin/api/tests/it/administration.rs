@@ -465,7 +465,9 @@ async fn the_queue_is_listed_retried_and_emptied() {
     let id = queue[0]["id"].as_u64().unwrap();
     expect(admin.send("POST", &format!("/api/v1/queue/{id}/retry"), None).await, 204);
     expect(admin.send("POST", "/api/v1/queue/retry", None).await, 204);
-    assert_eq!(expect(admin.get("/api/v1/status").await, 200)["counts"]["queue"], 1);
+    let status = expect(admin.get("/api/v1/status").await, 200);
+    assert_eq!(status["counts"]["queue"], 1);
+    assert_eq!(status["oldest_queued"], queue[0]["accepted"]);
     expect(admin.send("DELETE", &format!("/api/v1/queue/{id}"), None).await, 204);
     assert_eq!(expect(admin.get("/api/v1/queue").await, 200), json!([]));
     expect(admin.send("DELETE", &format!("/api/v1/queue/{id}"), None).await, 404);

@@ -13,6 +13,7 @@ mod mail_settings;
 mod relay;
 mod session;
 mod sharing;
+mod status;
 mod support;
 mod users;
 mod webmail;
