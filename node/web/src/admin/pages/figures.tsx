@@ -4,30 +4,34 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { bytes } from "../../shared/format";
+import { locale, t } from "../../shared/language";
 import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
+import { DayChart, totalMessages } from "../parts/day-chart";
 import { Sortable } from "../parts/sortable";
+import { useMailCounts } from "./dashboard/queries";
+import { MissingCounts } from "./dashboard/traffic";
 
 type Count = Schemas["MailCount"];
 
 const KINDS: [string, string][] = [
-  ["accepted", "Accepted"], ["sent", "Sent to other servers"], ["junk", "Delivered to Junk"], ["refused", "Rejected"], ["postponed", "Temporarily rejected"], ["failed", "Delivery failed"],
+  ["accepted", t("Accepted|messages")], ["sent", t("Sent to other servers")], ["junk", t("Delivered to Junk")], ["refused", t("Rejected")], ["postponed", t("Temporarily rejected")], ["failed", t("Delivery failed")],
 ];
 const CAUSES: Record<string, string> = {
-  rating: "Spam score", policy: "DMARC failure", list: "Sender list", rule: "Mail flow rule", attachment: "Attachment",
-  virus: "Virus", trap: "Spam trap", recipient: "Unknown recipient", relaying: "Relaying denied", size: "Too large", full: "Mailbox full",
-  unchecked: "Could not be checked", limit: "Limit exceeded", rights: "Sender not permitted", storage: "Storage", other: "Other",
+  rating: t("Spam score"), policy: t("DMARC failure"), list: t("Sender list"), rule: t("Mail flow rule"), attachment: t("Attachment"),
+  virus: t("Virus"), trap: t("Spam trap"), recipient: t("Unknown recipient"), relaying: t("Relaying denied"), size: t("Too large"), full: t("Mailbox full"),
+  unchecked: t("Could not be checked"), limit: t("Limit exceeded"), rights: t("Sender not permitted"), storage: t("Storage"), other: t("Other|cause"),
 };
-const DAY = 86_400_000;
 
 export function FiguresPage() {
   const [days, setDays] = useState("30");
-  const counts = useQuery({ queryKey: ["mail-counts", days], queryFn: () => api("get", "/messages/counts", { query: { days: Number(days) } }) });
+  const counts = useMailCounts(Number(days));
   return (
-    <Page title="Statistics" about="The charts show how many messages were received, sent, rejected and classified as spam on all nodes."
-      actions={<Select aria-label="Period" w={140} data={[{ value: "7", label: "7 days" }, { value: "30", label: "30 days" }, { value: "365", label: "1 year" }]} value={days} onChange={(value) => setDays(value ?? "30")} allowDeselect={false} />}>
+    <Page title={t("Statistics")} about={t("The charts show how many messages were received, sent, rejected and classified as spam on all nodes.")}
+      actions={<Select aria-label={t("Period")} w={140} data={[{ value: "7", label: t("7 days") }, { value: "30", label: t("30 days") }, { value: "365", label: t("1 year") }]} value={days} onChange={(value) => setDays(value ?? "30")} allowDeselect={false} />}>
+      <MissingCounts />
       <Loaded query={counts}>
-        {({ items }) => items.length === 0 ? <Empty title="There was no mail in this period" /> : (
+        {({ items }) => items.length === 0 ? <Empty title={t("There was no mail in this period")} /> : (
           <SimpleGrid cols={{ base: 1, md: 2 }}>
             {KINDS.map(([what, title]) => <Chart key={what} title={title} days={Number(days)} counts={items.filter((one) => one.what === what)}
               causes={items.filter((one) => one.what?.startsWith(`${what}:`))} />)}
@@ -40,8 +44,8 @@ export function FiguresPage() {
 }
 
 const ABOUT: [string, string, string][] = [
-  ["senders", "DMARC reports", "Other servers report on mail that uses your domains as the sender. If many messages from one of your own IP addresses fail, that server is missing from your DNS records. Other failures are forged mail."],
-  ["encryption", "TLS reports (TLS-RPT)", "Other servers report whether their TLS connections to your servers succeeded."],
+  ["senders", t("DMARC reports"), t("Other servers report on mail that uses your domains as the sender. If many messages from one of your own IP addresses fail, that server is missing from your DNS records. Other failures are forged mail.")],
+  ["encryption", t("TLS reports (TLS-RPT)"), t("Other servers report whether their TLS connections to your servers succeeded.")],
 ];
 
 function Reports({ days }: { days: number }) {
@@ -57,13 +61,13 @@ function Reports({ days }: { days: number }) {
                 <Stack gap="xs">
                   <Title order={2} size="h5">{title}</Title>
                   <Text size="sm">{text}</Text>
-                  {rows.length === 0 ? <Text c="dimmed">No reports have been received yet.</Text> : (
+                  {rows.length === 0 ? <Text c="dimmed">{t("No reports have been received yet.")}</Text> : (
                     <Sortable label={title} rows={rows.slice(0, 200)} rowKey={(row) => `${row.domain} ${row.source}`}
                       columns={[
-                        { title: about === "senders" ? "Source IP address" : "Failure type", cell: (row) => row.source || "none", by: true },
-                        { title: "Domain", cell: (row) => row.domain, by: true },
-                        { title: about === "senders" ? "Passed" : "Successful", cell: (row) => (row.right ?? 0).toLocaleString(), by: (row) => row.right ?? 0 },
-                        { title: "Failed", cell: (row) => (row.wrong ?? 0).toLocaleString(), by: (row) => row.wrong ?? 0 },
+                        { title: about === "senders" ? t("Source IP address") : t("Failure type"), cell: (row) => row.source || t("none|nothing"), by: true },
+                        { title: t("Domain"), cell: (row) => row.domain, by: true },
+                        { title: about === "senders" ? t("Passed") : t("Successful"), cell: (row) => (row.right ?? 0).toLocaleString(locale), by: (row) => row.right ?? 0 },
+                        { title: t("Failed"), cell: (row) => (row.wrong ?? 0).toLocaleString(locale), by: (row) => row.wrong ?? 0 },
                       ]} />
                   )}
                 </Stack>
@@ -76,37 +80,25 @@ function Reports({ days }: { days: number }) {
   );
 }
 
-/** Bars by day. The table behind it is for those who cannot see them. */
+/** The chart of one event. Selecting a cause restricts the chart to it. */
 function Chart({ title, days, counts: total, causes }: { title: string; days: number; counts: Count[]; causes: Count[] }) {
   const [cause, setCause] = useState<string | null>(null);
   const sums = new Map<string, number>();
   for (const one of causes) sums.set(one.what ?? "", (sums.get(one.what ?? "") ?? 0) + (one.messages ?? 0));
   const counts = cause && sums.has(cause) ? causes.filter((one) => one.what === cause) : total;
-  const today = Math.floor(Date.now() / DAY);
-  const all = Array.from({ length: days }, (_, at) => counts.find((one) => one.day === today - days + 1 + at)?.messages ?? 0);
-  const most = Math.max(1, ...all);
-  const sum = all.reduce((total, one) => total + one, 0);
   const size = counts.reduce((total, one) => total + (one.bytes ?? 0), 0);
-  const width = 100 / days;
   return (
-    <Paper withBorder p="md">
+    <Paper withBorder p="md" component="section" aria-label={title} miw={0}>
       <Stack gap="xs">
         <Group justify="space-between">
           <Title order={2} size="h5">{title}</Title>
-          <Text className="number"><b>{sum.toLocaleString()}</b>{size > 0 && <Text span c="dimmed" size="sm"> {bytes(size)}</Text>}</Text>
+          <Text className="number"><b>{totalMessages(counts).toLocaleString(locale)}</b>{size > 0 && <Text span c="dimmed" size="sm"> ({bytes(size)})</Text>}</Text>
         </Group>
-        <svg viewBox="0 0 100 30" preserveAspectRatio="none" width="100%" height={90} role="img" aria-label={`${title}: ${sum} in ${days} days, peak of ${most} per day`}>
-          {all.map((count, at) => (
-            <rect key={at} x={at * width + width * 0.1} y={30 - (count / most) * 30} width={width * 0.8} height={(count / most) * 30} fill="var(--mantine-primary-color-filled)">
-              <title>{`${new Date((today - days + 1 + at) * DAY).toLocaleDateString()}: ${count}`}</title>
-            </rect>
-          ))}
-        </svg>
-        <Text size="sm" c="dimmed">Peak: {most.toLocaleString()} per day</Text>
+        <DayChart title={title} days={days} series={[{ label: title, counts }]} />
         {sums.size > 0 && (
-          <Group gap="xs" role="group" aria-label={`${title}, by cause`}>
+          <Group gap="xs" role="group" aria-label={t("{title}, by cause", { title })}>
             {[...sums].sort((a, b) => b[1] - a[1]).map(([what, messages]) => (
-              <Chip key={what} size="xs" checked={cause === what} onChange={(on) => setCause(on ? what : null)}>{CAUSES[what.split(":")[1] ?? ""] ?? what}: {messages.toLocaleString()}</Chip>
+              <Chip key={what} size="xs" checked={cause === what} onChange={(on) => setCause(on ? what : null)}>{CAUSES[what.split(":")[1] ?? ""] ?? what}: {messages.toLocaleString(locale)}</Chip>
             ))}
           </Group>
         )}

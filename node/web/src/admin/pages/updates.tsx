@@ -3,6 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, request, type Schemas, sentence } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
@@ -18,7 +19,7 @@ export function UpdatesPage() {
   const rights = useRights();
   const status = useQuery({ queryKey: ["updates"], queryFn: () => api("get", "/updates"), refetchInterval: 3000 });
   return (
-    <Page title="Updates" about="Appliances are updated one at a time. If a release fails on a node, that node rolls back automatically and the remaining nodes are not updated.">
+    <Page title={t("Updates")} about={t("Appliances are updated one at a time. If a release fails on a node, that node rolls back automatically and the remaining nodes are not updated.")}>
       <Loaded query={status}>
         {(found) => (
           <Stack gap="lg">
@@ -35,11 +36,11 @@ export function UpdatesPage() {
 
 function Nodes({ status }: { status: Status }) {
   return (
-    <Listing label="Nodes" rows={status.nodes} rowKey={(node) => String(node.node)}
+    <Listing label={t("Nodes")} rows={status.nodes} rowKey={(node) => String(node.node)}
       columns={[
-        { title: "Node", cell: (node) => `${node.node} (${node.host})` },
-        { title: "Version", cell: (node) => <Group gap={6}>{node.running || "—"}{node.on_trial && <Badge color="yellow" variant="light">verifying</Badge>}</Group> },
-        { title: "Status", cell: (node) => [node.work, node.last, node.note].filter(Boolean).map(sentence).join(" ") || "—" },
+        { title: t("Node"), cell: (node) => `${node.node} (${node.host})` },
+        { title: t("Version"), cell: (node) => <Group gap={6}>{node.running || "—"}{node.on_trial && <Badge color="yellow" variant="light">{t("verifying")}</Badge>}</Group> },
+        { title: t("Status"), cell: (node) => [node.work, node.last, node.note].filter(Boolean).map(sentence).join(" ") || "—" },
       ]} />
   );
 }
@@ -50,18 +51,18 @@ function RoundPanel({ round, own, full }: { round: Round; own: number; full: boo
   const all = round.done.length + round.waiting.length;
   const color = { running: "blue", done: "green", stopped: "red" }[round.state];
   const title = {
-    running: `The nodes are being updated to ${round.version}`,
-    done: `All nodes were updated to ${round.version}`,
-    stopped: `The update to ${round.version} was stopped`,
+    running: t("The nodes are being updated to {version}", { version: round.version }),
+    done: t("All nodes were updated to {version}", { version: round.version }),
+    stopped: t("The update to {version} was stopped", { version: round.version }),
   }[round.state];
   return (
     <Alert color={color} variant="light" title={title} role="status">
       <Stack gap="xs">
-        <Progress value={(100 * round.done.length) / Math.max(1, all)} color={color} aria-label="Update progress" />
-        <Text size="sm">{round.done.length} of {all} nodes updated successfully. {round.note && sentence(round.note)}</Text>
+        <Progress value={(100 * round.done.length) / Math.max(1, all)} color={color} aria-label={t("Update progress")} />
+        <Text size="sm">{t("{done} of {total} nodes updated successfully.", { done: round.done.length, total: all })} {round.note && sentence(round.note)}</Text>
         <ProblemAlert error={stop.error} />
         {full && round.state === "running" && round.leader === own && (
-          <Group><Button size="xs" variant="default" loading={stop.isPending} onClick={() => stop.mutate()}>Stop after this node</Button></Group>
+          <Group><Button size="xs" variant="default" loading={stop.isPending} onClick={() => stop.mutate()}>{t("Stop after this node")}</Button></Group>
         )}
       </Stack>
     </Alert>
@@ -84,10 +85,10 @@ function WayBack({ status }: { status: Status }) {
   if (!other || status.round?.state === "running") return null;
   return (
     <Group>
-      <Button variant="default" onClick={() => setAsking(true)}>Roll back this node to {other.version}</Button>
-      <Confirm opened={asking} title={`Roll back to ${other.version}`} action="Roll back" busy={revert.isPending} error={revert.error}
+      <Button variant="default" onClick={() => setAsking(true)}>{t("Roll back this node to {version}", { version: other.version })}</Button>
+      <Confirm opened={asking} title={t("Roll back to {version}", { version: other.version })} action={t("Roll back")} busy={revert.isPending} error={revert.error}
         onConfirm={() => revert.mutate()} onClose={() => setAsking(false)}>
-        <Text>This node restarts immediately with the last working release. If the newer release has changed the data format, the node cannot start its services, and you must return to the newer release from the appliance console.</Text>
+        <Text>{t("This node restarts immediately with the last working release. If the newer release has changed the data format, the node cannot start its services, and you must return to the newer release from the appliance console.")}</Text>
       </Confirm>
     </Group>
   );
@@ -122,28 +123,28 @@ function Offer({ status }: { status: Status }) {
   return (
     <Paper withBorder p="md">
       <Stack>
-        <Title order={2} size="h4">New release</Title>
+        <Title order={2} size="h4">{t("New release")}</Title>
         <Group align="flex-end">
-          <FileButton onChange={(file) => file && send.mutate(file)} accept=".update" inputProps={{ "aria-label": "Update file" }}>
-            {(props) => <Button {...props} variant="default" disabled={busy}>Upload a file</Button>}
+          <FileButton onChange={(file) => file && send.mutate(file)} accept=".update" inputProps={{ "aria-label": t("Update file") }}>
+            {(props) => <Button {...props} variant="default" disabled={busy}>{t("Upload a file")}</Button>}
           </FileButton>
-          <TextInput label="Or download from a URL" placeholder="https://" value={url} onChange={(e) => setUrl(e.currentTarget.value)} flex={1} miw={240}
+          <TextInput label={t("Or download from a URL")} placeholder="https://" value={url} onChange={(e) => setUrl(e.currentTarget.value)} flex={1} miw={240}
             error={fieldError(fetch.error, "url")} autoCapitalize="none" spellCheck={false} />
-          <Button variant="default" disabled={busy || url.trim() === ""} loading={fetch.isPending} onClick={() => fetch.mutate()}>Download</Button>
+          <Button variant="default" disabled={busy || url.trim() === ""} loading={fetch.isPending} onClick={() => fetch.mutate()}>{t("Download")}</Button>
         </Group>
-        {send.isPending && <Progress value={percent} aria-label="Upload progress" />}
-        {coming && !send.isPending && <Text size="sm" role="status">{Math.round((offered?.received ?? 0) / PART)} MB received.</Text>}
+        {send.isPending && <Progress value={percent} aria-label={t("Upload progress")} />}
+        {coming && !send.isPending && <Text size="sm" role="status">{t("{n} MB received.", { n: Math.round((offered?.received ?? 0) / PART) })}</Text>}
         {offered?.problem && <Alert color="red" variant="light" role="alert" title={sentence(offered.problem)} />}
         <ProblemAlert error={send.error ?? fetch.error} />
         {offered?.version && (
           <Group>
-            <Text>Release {offered.version} is ready to install. Its signature is valid.</Text>
-            <Button disabled={busy} onClick={() => setAsking(true)}>Update all nodes</Button>
+            <Text>{t("Release {version} is ready to install. Its signature is valid.", { version: offered.version })}</Text>
+            <Button disabled={busy} onClick={() => setAsking(true)}>{t("Update all nodes")}</Button>
           </Group>
         )}
-        <Confirm opened={asking} title={`Update to ${offered?.version ?? ""}`} action="Update all nodes" busy={begin.isPending} error={begin.error}
+        <Confirm opened={asking} title={t("Update to {version}", { version: offered?.version ?? "" })} action={t("Update all nodes")} busy={begin.isPending} error={begin.error}
           onConfirm={() => begin.mutate()} onClose={() => setAsking(false)}>
-          <Text>The nodes restart one at a time, and this node restarts last. While a node restarts, the other nodes serve its users. With a single node, mail is delayed for a few minutes.</Text>
+          <Text>{t("The nodes restart one at a time, and this node restarts last. While a node restarts, the other nodes serve its users. With a single node, mail is delayed for a few minutes.")}</Text>
         </Confirm>
       </Stack>
     </Paper>

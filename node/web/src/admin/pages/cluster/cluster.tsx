@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { said, t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
@@ -11,6 +12,7 @@ import { InviteDialog, Invites } from "./invites";
 import { LossTable, MatrixTable } from "./matrix";
 import { Moves } from "./moves";
 import { Nodes } from "./nodes";
+import { Replication } from "./replication";
 import { Stores } from "./stores";
 
 export type Cluster = Schemas["ClusterStatus"];
@@ -27,8 +29,8 @@ export function ClusterPage() {
   const rights = useRights();
   const [inviting, setInviting] = useState(false);
   return (
-    <Page title="Cluster" about="The nodes of this cluster, the stores that hold the mailboxes, and the impact of losing a node."
-      actions={rights.full && <Button onClick={() => setInviting(true)}>Invite a node</Button>}>
+    <Page title={t("Cluster")} about={t("The nodes of this cluster, the stores that hold the mailboxes, and the impact of losing a node.")}
+      actions={rights.full && <Button onClick={() => setInviting(true)}>{t("Invite a node")}</Button>}>
       <Loaded query={cluster}>{(it) => <ClusterView cluster={it} />}</Loaded>
       {inviting && <InviteDialog close={() => setInviting(false)} />}
     </Page>
@@ -40,22 +42,24 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
   return (
     <Stack gap="lg">
       {cluster.warnings.length > 0 && (
-        <Alert color="yellow" variant="light" title="Needs attention">
-          <List size="sm">{cluster.warnings.map((text) => <List.Item key={text} className="wrap">{sentence(text)}</List.Item>)}</List>
+        <Alert color="yellow" variant="light" title={t("Needs attention")}>
+          <List size="sm">{cluster.warnings.map((text) => <List.Item key={text} className="wrap">{said(sentence(text))}</List.Item>)}</List>
         </Alert>
       )}
       <Summary cluster={cluster} />
       <Tabs defaultValue="nodes">
         <Tabs.List>
-          <Tabs.Tab value="nodes">Nodes</Tabs.Tab>
-          <Tabs.Tab value="stores">Stores</Tabs.Tab>
-          <Tabs.Tab value="reach">Reachability</Tabs.Tab>
-          <Tabs.Tab value="moves" rightSection={waiting > 0 && <Badge size="sm" circle>{waiting}</Badge>}>Moves</Tabs.Tab>
-          <Tabs.Tab value="invites">Invitations</Tabs.Tab>
-          <Tabs.Tab value="authority">Certificates</Tabs.Tab>
+          <Tabs.Tab value="nodes">{t("Nodes")}</Tabs.Tab>
+          <Tabs.Tab value="stores">{t("Stores")}</Tabs.Tab>
+          <Tabs.Tab value="replication">{t("Replication")}</Tabs.Tab>
+          <Tabs.Tab value="reach">{t("Reachability")}</Tabs.Tab>
+          <Tabs.Tab value="moves" rightSection={waiting > 0 && <Badge size="sm" circle>{waiting}</Badge>}>{t("Moves")}</Tabs.Tab>
+          <Tabs.Tab value="invites">{t("Invitations")}</Tabs.Tab>
+          <Tabs.Tab value="authority">{t("Certificates")}</Tabs.Tab>
         </Tabs.List>
         <Tabs.Panel value="nodes" pt="md"><Stack><Nodes cluster={cluster} /><LossTable cluster={cluster} /></Stack></Tabs.Panel>
         <Tabs.Panel value="stores" pt="md"><Stores cluster={cluster} /></Tabs.Panel>
+        <Tabs.Panel value="replication" pt="md"><Replication /></Tabs.Panel>
         <Tabs.Panel value="reach" pt="md"><MatrixTable cluster={cluster} /></Tabs.Panel>
         <Tabs.Panel value="moves" pt="md"><Moves /></Tabs.Panel>
         <Tabs.Panel value="invites" pt="md"><Invites /></Tabs.Panel>
@@ -63,7 +67,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
       </Tabs>
       {cluster.planned.length > 0 && (
         <Paper withBorder p="md">
-          <Title order={2} size="h4" mb="xs">Planned automatic actions</Title>
+          <Title order={2} size="h4" mb="xs">{t("Planned automatic actions")}</Title>
           <List size="sm">
             {cluster.planned.map((one) => <List.Item key={one.action} className="wrap">{sentence(one.action)} <Text span size="sm" c="dimmed">{sentence(one.reason)}</Text></List.Item>)}
           </List>
@@ -75,7 +79,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
 
 /** A node as it is called in texts. */
 export function nodeName(cluster: Cluster, id: number | null | undefined): string {
-  if (id === null || id === undefined) return "none";
+  if (id === null || id === undefined) return t("none|node");
   const host = cluster.nodes.find((node) => node.id === id)?.host;
   return host ? `${id} (${host.split(".")[0]})` : String(id);
 }
@@ -84,14 +88,14 @@ function Summary({ cluster }: { cluster: Cluster }) {
   const group = cluster.domain_group;
   const sites = new Set(cluster.nodes.filter((node) => node.state !== "removed").map((node) => node.site));
   const facts: [string, string, string?][] = [
-    ["Cluster", cluster.name],
-    ["This node", nodeName(cluster, cluster.this_node)],
-    ["Configuration leader", nodeName(cluster, group.leader)],
-    ["Quorum", group.quorum ? "OK" : "lost", group.quorum ? undefined : "red"],
-    ["Voters", group.voters.join(", ") || "—"],
-    ["Feature level", String(group.level)],
-    ["Sites", [...sites].join(", ") || "—"],
-    ["Settings", cluster.settings_writable ? "writable" : "read-only", cluster.settings_writable ? undefined : "red"],
+    [t("Cluster"), cluster.name],
+    [t("This node"), nodeName(cluster, cluster.this_node)],
+    [t("Configuration leader"), nodeName(cluster, group.leader)],
+    [t("Quorum"), group.quorum ? t("OK") : t("lost"), group.quorum ? undefined : "red"],
+    [t("Voters"), group.voters.join(", ") || "—"],
+    [t("Feature level"), String(group.level)],
+    [t("Sites"), [...sites].join(", ") || "—"],
+    [t("Settings"), cluster.settings_writable ? t("writable") : t("read-only"), cluster.settings_writable ? undefined : "red"],
   ];
   return (
     <Paper withBorder p="md">

@@ -5,6 +5,7 @@ import { type FormEvent, useEffect, useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { when } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
@@ -15,10 +16,10 @@ type Invite = Schemas["NewInvite"];
 type Known = Schemas["InviteView"];
 
 const LIFETIMES = [
-  { value: "15", label: "15 minutes" },
-  { value: "60", label: "1 hour" },
-  { value: "1440", label: "1 day" },
-  { value: "10080", label: "7 days" },
+  { value: "15", label: t("15 minutes") },
+  { value: "60", label: t("1 hour") },
+  { value: "1440", label: t("1 day") },
+  { value: "10080", label: t("7 days") },
 ];
 
 /** A span of time as a clock that runs down. */
@@ -42,23 +43,23 @@ export function InviteDialog({ close }: { close: () => void }) {
     make.mutate();
   };
   return (
-    <Modal opened onClose={close} title="Invite a node" centered size="lg" closeButtonProps={{ "aria-label": "Close" }}>
+    <Modal opened onClose={close} title={t("Invite a node")} centered size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
       {make.data ? (
         <Stack>
           <InviteShown invite={make.data} lifetime={Number(minutes) * 60_000} />
-          <Group justify="flex-end"><Button onClick={close}>Close</Button></Group>
+          <Group justify="flex-end"><Button onClick={close}>{t("Close")}</Button></Group>
         </Stack>
       ) : (
         <form onSubmit={submit}>
           <Stack>
-            <Text>An invite code allows one new node to join this cluster. Keep the code secret: it gives the same access to your data as a server’s disk.</Text>
-            <TextInput label="Host name of the new node" description="If you enter a host name, only a node with that name can use the code." placeholder="Any" value={host}
+            <Text>{t("An invite code allows one new node to join this cluster. Keep the code secret: it gives the same access to your data as a server’s disk.")}</Text>
+            <TextInput label={t("Host name of the new node")} description={t("If you enter a host name, only a node with that name can use the code.")} placeholder={t("Any|host")} value={host}
               onChange={(e) => setHost(e.currentTarget.value)} error={fieldError(make.error, "host")} autoCapitalize="none" spellCheck={false} />
-            <Select label="Valid for" data={LIFETIMES} value={minutes} allowDeselect={false} onChange={(value) => setMinutes(value ?? "60")} />
+            <Select label={t("Valid for")} data={LIFETIMES} value={minutes} allowDeselect={false} onChange={(value) => setMinutes(value ?? "60")} />
             <ProblemAlert error={make.error} />
             <Group justify="flex-end">
-              <Button variant="default" onClick={close}>Cancel</Button>
-              <Button type="submit" loading={make.isPending}>Create invitation</Button>
+              <Button variant="default" onClick={close}>{t("Cancel")}</Button>
+              <Button type="submit" loading={make.isPending}>{t("Create invitation")}</Button>
             </Group>
           </Stack>
         </form>
@@ -79,34 +80,34 @@ export function InviteShown({ invite, lifetime }: { invite: Invite; lifetime?: n
   const command = `posthouse join ${invite.code}`;
   return (
     <Stack>
-      <Alert color="yellow" variant="light" title="This code is shown only once">Anyone who has the code can add one node to the cluster.</Alert>
+      <Alert color="yellow" variant="light" title={t("This code is shown only once")}>{t("Anyone who has the code can add one node to the cluster.")}</Alert>
       <Group align="flex-start" wrap="wrap">
-        <Paper p="xs" bg="white"><QRCodeSVG value={invite.code} size={208} level="M" title="QR code" /></Paper>
+        <Paper p="xs" bg="white"><QRCodeSVG value={invite.code} size={208} level="M" title={t("QR code")} /></Paper>
         <Stack gap="xs" flex={1} miw={240}>
-          <Text fw={600} size="sm">Code</Text>
-          <Code block className="pre" aria-label="Code">{invite.code}</Code>
+          <Text fw={600} size="sm">{t("Code")}</Text>
+          <Code block className="pre" aria-label={t("Code")}>{invite.code}</Code>
           <Group>
             <CopyButton value={invite.code}>
-              {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy}>{copied ? "Copied" : "Copy the code"}</Button>}
+              {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy}>{copied ? t("Copied") : t("Copy the code")}</Button>}
             </CopyButton>
             {left > 0
-              ? <Text size="sm" role="timer" className="number">Expires in {remaining(left)}</Text>
-              : <Text size="sm" c="red" role="timer">Expired</Text>}
+              ? <Text size="sm" role="timer" className="number">{t("Expires in {time}", { time: remaining(left) })}</Text>
+              : <Text size="sm" c="red" role="timer">{t("Expired")}</Text>}
           </Group>
         </Stack>
       </Group>
-      <Text size="sm">On the new node, select “Join an existing cluster” in the setup wizard, or run this command:</Text>
+      <Text size="sm">{t("On the new node, select “Join an existing cluster” in the setup wizard, or run this command:")}</Text>
       <Code block className="pre">{command}</Code>
-      <Text size="sm" c="dimmed">The new node must be able to reach one of these addresses: {invite.addresses.join(", ")}</Text>
+      <Text size="sm" c="dimmed">{t("The new node must be able to reach one of these addresses: {addresses}", { addresses: invite.addresses.join(", ") })}</Text>
     </Stack>
   );
 }
 
 const STATES: Record<Known["state"], [string, string]> = {
-  open: ["valid", "blue"],
-  used: ["used", "green"],
-  expired: ["expired", "gray"],
-  revoked: ["revoked", "gray"],
+  open: [t("valid"), "blue"],
+  used: [t("used|invitation"), "green"],
+  expired: [t("expired"), "gray"],
+  revoked: [t("revoked"), "gray"],
 };
 
 /** A node that knocked with the code and waits until an administrator lets it in. */
@@ -123,13 +124,13 @@ function Admit({ invite, node, allowed }: { invite: string; node: Schemas["Waiti
   return (
     <>
       <Group gap="xs">
-        <Text size="sm">{node.host} at {node.from}</Text>
-        {allowed && <Button size="xs" onClick={() => { admit.reset(); setAsking(true); }}>Approve</Button>}
+        <Text size="sm">{t("{host} at {address}", { host: node.host, address: node.from })}</Text>
+        {allowed && <Button size="xs" onClick={() => { admit.reset(); setAsking(true); }}>{t("Approve")}</Button>}
       </Group>
-      <Confirm opened={asking} title={`Allow ${node.host} to join?`} action="Approve" busy={admit.isPending} error={admit.error}
+      <Confirm opened={asking} title={t("Allow {host} to join?", { host: node.host })} action={t("Approve")} busy={admit.isPending} error={admit.error}
         onConfirm={() => admit.mutate()} onClose={() => setAsking(false)}>
-        <Text>The new node must show the same fingerprint. If the fingerprints differ, the code has been compromised: revoke the invitation.</Text>
-        <Code block className="pre" aria-label="Fingerprint">{node.fingerprint}</Code>
+        <Text>{t("The new node must show the same fingerprint. If the fingerprints differ, the code has been compromised: revoke the invitation.")}</Text>
+        <Code block className="pre" aria-label={t("Fingerprint")}>{node.fingerprint}</Code>
       </Confirm>
     </>
   );
@@ -141,21 +142,21 @@ export function Invites() {
   return (
     <Loaded query={invites}>
       {(found) => found.length === 0 ? (
-        <Empty title="There are no invitations">Click “Invite a node” to create one.</Empty>
+        <Empty title={t("There are no invitations")}>{t("Click “Invite a node” to create one.")}</Empty>
       ) : (
-        <Listing label="Invitations" rows={found} rowKey={(one) => one.id}
+        <Listing label={t("Invitations")} rows={found} rowKey={(one) => one.id}
           columns={[
-            { title: "Host name", cell: (one) => one.host || "any node" },
-            { title: "Status", cell: (one) => (
+            { title: t("Host name"), cell: (one) => one.host || t("any node") },
+            { title: t("Status"), cell: (one) => (
               <Badge color={STATES[one.state][1]} variant="light">
-                {one.state === "used" && one.node ? `node ${one.node} joined` : STATES[one.state][0]}
+                {one.state === "used" && one.node ? t("node {id} joined", { id: one.node }) : STATES[one.state][0]}
               </Badge>
             ) },
-            { title: "Awaiting approval", cell: (one) => one.waiting ? <Admit invite={one.id} node={one.waiting} allowed={rights.full} /> : null },
-            { title: "Created", cell: (one) => when(one.created) },
-            { title: "Valid until", cell: (one) => when(one.expires) },
+            { title: t("Awaiting approval"), cell: (one) => one.waiting ? <Admit invite={one.id} node={one.waiting} allowed={rights.full} /> : null },
+            { title: t("Created"), cell: (one) => when(one.created) },
+            { title: t("Valid until"), cell: (one) => when(one.expires) },
             { title: "", cell: (one) => rights.full && one.state === "open" ? (
-              <RemoveButton label="Revoke" what={one.host ? `the invitation for ${one.host}` : "the invitation"} consequence="The invite code will no longer be accepted." onRemoved={() => undefined}
+              <RemoveButton label={t("Revoke")} what={one.host ? t("the invitation for {host}", { host: one.host }) : t("the invitation")} consequence={t("The invite code will no longer be accepted.")} onRemoved={() => undefined}
                 remove={() => api("delete", "/cluster/invites/{id}", { at: { id: one.id } })} />
             ) : null },
           ]} />

@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { useSaveBlocker } from "../../../shared/parts/form";
 import { OrderDialog } from "../../parts/order";
@@ -26,31 +27,32 @@ export function MailboxPlace({ user }: { user: Schemas["UserView"] }) {
 function Place({ user, cluster, at }: { user: Schemas["UserView"]; cluster: Cluster; at: Schemas["UserView"]["store"] }) {
   const [to, setTo] = useState<string | null>(null);
   const [asking, setAsking] = useState(false);
-  useSaveBlocker(to !== null && "The mailbox has not been moved. On the Mailbox tab, click “Move the mailbox” or clear the selected store.");
-  if (at === null || at === undefined) return <Text size="sm" c="dimmed">There is no mailbox yet.</Text>;
+  useSaveBlocker(to !== null && t("The mailbox has not been moved. On the Mailbox tab, click “Move the mailbox” or clear the selected store."));
+  if (at === null || at === undefined) return <Text size="sm" c="dimmed">{t("There is no mailbox yet.")}</Text>;
   const described = (id: number) => {
     const store = cluster.stores.find((one) => one.id === id);
-    if (!store) return `Store ${id}`;
+    if (!store) return t("Store {id}", { id });
     const site = cluster.nodes.find((node) => node.id === store.home)?.site;
-    return `Store ${id}: node ${nodeName(cluster, store.home)}${site ? `, site ${site}` : ""}`;
+    const node = nodeName(cluster, store.home);
+    return site ? t("Store {id}: node {node}, site {site}", { id, node, site }) : t("Store {id}: node {node}", { id, node });
   };
   const others = cluster.stores.filter((store) => store.id !== at).map((store) => ({ value: String(store.id), label: described(store.id) }));
   const move = cluster.moves.find((one) => one.account === user.id);
   return (
     <Stack>
-      <div><Text size="sm" c="dimmed">Mailbox location</Text><Text>{described(at)}</Text></div>
+      <div><Text size="sm" c="dimmed">{t("Mailbox location")}</Text><Text>{described(at)}</Text></div>
       {move ? (
-        <Text role="status">The mailbox is being moved to store {move.to}: {move.messages_done.toLocaleString()} of {move.messages.toLocaleString()} messages. All moves are listed under System › Cluster.</Text>
+        <Text role="status">{t("The mailbox is being moved to store {id}: {done} of {total} messages. All moves are listed under System › Cluster.", { id: move.to, done: move.messages_done, total: move.messages })}</Text>
       ) : others.length === 0 ? (
-        <Text size="sm" c="dimmed">There is no other store. Each node that joins the cluster adds one.</Text>
+        <Text size="sm" c="dimmed">{t("There is no other store. Each node that joins the cluster adds one.")}</Text>
       ) : (
         <Group align="flex-end">
-          <Select label="Target store" placeholder="Store" data={others} value={to} onChange={setTo} clearable miw={260} />
-          <Button variant="default" disabled={!to} onClick={() => setAsking(true)}>Move the mailbox</Button>
+          <Select label={t("Target store")} placeholder={t("Store")} data={others} value={to} onChange={setTo} clearable miw={260} />
+          <Button variant="default" disabled={!to} onClick={() => setAsking(true)}>{t("Move the mailbox")}</Button>
         </Group>
       )}
       {asking && to && (
-        <OrderDialog title={`Move the mailbox of ${user.name}`} action="Move" order={{ kind: "move_mailbox", account: user.id, store: Number(to) }}
+        <OrderDialog title={t("Move the mailbox of {name}", { name: user.name })} action={t("Move")} order={{ kind: "move_mailbox", account: user.id, store: Number(to) }}
           onClose={() => { setAsking(false); setTo(null); }} />
       )}
     </Stack>

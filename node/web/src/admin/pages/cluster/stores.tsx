@@ -3,6 +3,7 @@ import { useState } from "react";
 
 import type { Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
+import { locale, plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty } from "../../../shared/parts/feedback";
 import { type Order, OrderDialog } from "../../parts/order";
@@ -16,18 +17,18 @@ type Replica = Schemas["ClusterReplica"];
 export function Stores({ cluster }: { cluster: Cluster }) {
   const [opened, setOpened] = useState<number | null>(null);
   const store = cluster.stores.find((one) => one.id === opened);
-  if (cluster.stores.length === 0) return <Empty title="No stores were found" />;
+  if (cluster.stores.length === 0) return <Empty title={t("No stores were found")} />;
   return (
     <>
-      <Sortable label="Stores" rows={cluster.stores} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+      <Sortable label={t("Stores")} rows={cluster.stores} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
         columns={[
-          { title: "Store", cell: (one) => `Store ${one.id}`, by: true },
-          { title: "Home node", cell: (one) => nodeName(cluster, one.home), by: true },
-          { title: "Leader", cell: (one) => nodeName(cluster, one.leader), by: true },
-          { title: "Replicas", cell: (one) => <Replicas store={one} cluster={cluster} /> },
-          { title: "Mailboxes", cell: (one) => one.mailboxes.toLocaleString(), by: (one) => one.mailboxes },
-          { title: "Size", cell: (one) => bytes(one.bytes), by: (one) => one.bytes },
-          { title: "Quorum", cell: (one) => one.quorum ? <Badge color="green" variant="light">OK</Badge> : <Badge color="red" variant="filled">lost</Badge> },
+          { title: t("Store"), cell: (one) => t("Store {id}", { id: one.id }), by: true },
+          { title: t("Home node"), cell: (one) => nodeName(cluster, one.home), by: true },
+          { title: t("Leader"), cell: (one) => nodeName(cluster, one.leader), by: true },
+          { title: t("Replicas"), cell: (one) => <Replicas store={one} cluster={cluster} /> },
+          { title: t("Mailboxes"), cell: (one) => one.mailboxes.toLocaleString(locale), by: (one) => one.mailboxes },
+          { title: t("Size"), cell: (one) => bytes(one.bytes), by: (one) => one.bytes },
+          { title: t("Quorum"), cell: (one) => one.quorum ? <Badge color="green" variant="light">{t("OK")}</Badge> : <Badge color="red" variant="filled">{t("lost")}</Badge> },
         ]} />
       {store && <StoreDialog store={store} cluster={cluster} close={() => setOpened(null)} />}
     </>
@@ -37,10 +38,10 @@ export function Stores({ cluster }: { cluster: Cluster }) {
 /** What a replica is short of, in words; empty when nothing. */
 export function shortOf(replica: Replica): string {
   const parts = [];
-  if (!replica.reachable) parts.push("unreachable");
-  if (replica.lag) parts.push(`${replica.lag.toLocaleString()} entries behind`);
-  if (replica.last_change) parts.push(`up to date as of ${when(replica.last_change)}`);
-  if (replica.missing_bodies) parts.push(`${replica.missing_bodies.toLocaleString()} message bodies missing`);
+  if (!replica.reachable) parts.push(t("unreachable"));
+  if (replica.lag) parts.push(plural(replica.lag, "{n} entry behind", "{n} entries behind"));
+  if (replica.last_change) parts.push(t("up to date as of {time}", { time: when(replica.last_change) }));
+  if (replica.missing_bodies) parts.push(plural(replica.missing_bodies, "{n} message body missing", "{n} message bodies missing"));
   return parts.join(", ");
 }
 
@@ -51,15 +52,15 @@ function Replicas({ store, cluster }: { store: Store; cluster: Cluster }) {
         <div key={replica.node}>
           <Group gap={6}>
             <Text size="sm" span>{nodeName(cluster, replica.node)}</Text>
-            {!replica.voter && <Badge size="xs" color="gray" variant="light">non-voting</Badge>}
+            {!replica.voter && <Badge size="xs" color="gray" variant="light">{t("non-voting")}</Badge>}
             {shortOf(replica) && <Text size="xs" c="orange" span>{shortOf(replica)}</Text>}
           </Group>
           {replica.progress !== null && replica.progress !== undefined && (
-            <Progress value={replica.progress} size="sm" aria-label={`Replica on node ${replica.node}: ${Math.round(replica.progress)} %`} />
+            <Progress value={replica.progress} size="sm" aria-label={t("Replica on node {id}: {percent} %", { id: replica.node, percent: Math.round(replica.progress) })} />
           )}
         </div>
       ))}
-      {store.replicas.length < store.wanted && <Text size="xs" c="dimmed">Target: {store.wanted} replicas</Text>}
+      {store.replicas.length < store.wanted && <Text size="xs" c="dimmed">{t("Target: {n} replicas", { n: store.wanted })}</Text>}
     </Stack>
   );
 }
@@ -70,36 +71,36 @@ function StoreDialog({ store, cluster, close }: { store: Store; cluster: Cluster
   const [count, setCount] = useState<number | string>(store.wanted);
   const [leader, setLeader] = useState<string | null>(null);
   if (order) {
-    const action = { promote: "Promote replica", set_replicas: "Change", transfer: "Transfer leadership" }[order.kind as string] ?? "Continue";
-    return <OrderDialog title={`Store ${store.id}`} action={action} order={order} onClose={() => setOrder(null)} />;
+    const action = { promote: t("Promote replica"), set_replicas: t("Change"), transfer: t("Transfer leadership") }[order.kind as string] ?? t("Continue");
+    return <OrderDialog title={t("Store {id}", { id: store.id })} action={action} order={order} onClose={() => setOrder(null)} />;
   }
   const others = store.replicas.filter((replica) => replica.node !== store.leader && replica.voter)
     .map((replica) => ({ value: String(replica.node), label: nodeName(cluster, replica.node) }));
   return (
-    <Editor title={`Store ${store.id}`} opened onClose={close}>
+    <Editor title={t("Store {id}", { id: store.id })} opened onClose={close}>
       <Stack>
-        <Text>{store.mailboxes.toLocaleString()} mailboxes, {bytes(store.bytes)}. Home node: {nodeName(cluster, store.home)}. Leader: {nodeName(cluster, store.leader)}.</Text>
+        <Text>{t("{n} mailboxes, {size}. Home node: {home}. Leader: {leader}.", { n: store.mailboxes, size: bytes(store.bytes), home: nodeName(cluster, store.home), leader: nodeName(cluster, store.leader) })}</Text>
         <Replicas store={store} cluster={cluster} />
         {rights.full && (
           <>
             <Group align="flex-end">
-              <NumberInput label="Number of replicas" value={count} onChange={setCount} min={1} max={5} allowDecimal={false} maw={160} />
+              <NumberInput label={t("Number of replicas")} value={count} onChange={setCount} min={1} max={5} allowDecimal={false} maw={160} />
               <Button variant="default" disabled={Number(count) === store.wanted || !count}
-                onClick={() => setOrder({ kind: "set_replicas", store: store.id, replicas: Number(count) })}>Change</Button>
+                onClick={() => setOrder({ kind: "set_replicas", store: store.id, replicas: Number(count) })}>{t("Change")}</Button>
             </Group>
             {others.length > 0 && (
               <Group align="flex-end">
-                <Select label="New leader" placeholder="Node" data={others} value={leader} onChange={setLeader} />
-                <Button variant="default" disabled={!leader} onClick={() => setOrder({ kind: "transfer", store: store.id, node: Number(leader) })}>Transfer leadership</Button>
+                <Select label={t("New leader")} placeholder={t("Node")} data={others} value={leader} onChange={setLeader} />
+                <Button variant="default" disabled={!leader} onClick={() => setOrder({ kind: "transfer", store: store.id, node: Number(leader) })}>{t("Transfer leadership")}</Button>
               </Group>
             )}
             {!store.quorum && (
               <Stack gap="xs">
-                <Text size="sm">The store has lost quorum. If the other nodes cannot be recovered, promote one replica. Data that only those nodes held will be lost.</Text>
+                <Text size="sm">{t("The store has lost quorum. If the other nodes cannot be recovered, promote one replica. Data that only those nodes held will be lost.")}</Text>
                 <Group>
                   {store.replicas.filter((replica) => replica.reachable).map((replica) => (
                     <Button key={replica.node} color="red" variant="light" onClick={() => setOrder({ kind: "promote", store: store.id, node: replica.node })}>
-                      Promote the replica on node {nodeName(cluster, replica.node)}
+                      {t("Promote the replica on node {node}", { node: nodeName(cluster, replica.node) })}
                     </Button>
                   ))}
                 </Group>

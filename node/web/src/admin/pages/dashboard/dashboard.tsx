@@ -1,0 +1,43 @@
+import { SimpleGrid, Stack, Text } from "@mantine/core";
+
+import type { Schemas } from "../../../shared/api/client";
+import { span } from "../../../shared/format";
+import { t } from "../../../shared/language";
+import { Loaded } from "../../../shared/parts/feedback";
+import { Cards } from "./cards";
+import { Checklist, Health } from "./health";
+import { FullestMailboxes } from "./mailboxes";
+import { Panel } from "./panel";
+import { useStatus } from "./queries";
+import { Traffic } from "./traffic";
+
+export function Dashboard() {
+  const query = useStatus();
+  return (
+    <Loaded query={query}>
+      {(status) => (
+        <Stack>
+          <Health status={status} isStale={query.isError} />
+          <Checklist status={status} />
+          {!query.isError && <Cards status={status} />}
+          <SimpleGrid cols={{ base: 1, md: 2 }}>
+            <Traffic />
+            <FullestMailboxes />
+          </SimpleGrid>
+          <ThisNode status={status} />
+        </Stack>
+      )}
+    </Loaded>
+  );
+}
+
+function ThisNode({ status }: { status: Schemas["Status"] }) {
+  const facts = [[t("Host name"), status.host], [t("Version"), status.version], [t("Uptime"), span(status.now - status.started)]];
+  return (
+    <Panel title={t("This node")}>
+      <SimpleGrid cols={{ base: 1, xs: 3 }}>
+        {facts.map(([label, value]) => <div key={label}><Text size="sm" c="dimmed">{label}</Text><Text className="wrap">{value}</Text></div>)}
+      </SimpleGrid>
+    </Panel>
+  );
+}
