@@ -71,6 +71,16 @@ fn web_ui_manages_settings_lists_and_appearance() -> Result<()> {
 }
 
 #[test]
+fn console_forms_change_settings_addresses_and_rule_order() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("forms.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
+    run(&mut command, "the forms of the admin console")
+}
+
+#[test]
 fn web_ui_manages_inbound_and_outbound_mail() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
