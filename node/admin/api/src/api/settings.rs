@@ -8,6 +8,7 @@ use posthouse_api_types::{SettingInput, SettingView};
 use posthouse_directory::{
     Change, SETTINGS, SettingChange, SettingSpec, SettingType, key, resolve_setting,
 };
+use posthouse_filter::scan::ScannerAddress;
 use serde_json::Value;
 
 use super::tls;
@@ -42,6 +43,17 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
     }
 }
 
+/// Checks the text settings whose syntax the configuration database does not know. Without this
+/// check, one mistyped scanner address would be saved and would turn off all virus scanning.
+fn validate_syntax(name: &str, text: &str) -> Result<(), String> {
+    match name {
+        key::FILTER_SCANNERS | key::FILTER_EXTERNAL_SCORER => {
+            ScannerAddress::parse_list(text).map(drop)
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Lists all settings.
 #[operation(GET "/settings", Read, tag = "settings")]
 async fn list_settings(State(context): State<Arc<HttpContext>>) -> Json<Vec<SettingView>> {
@@ -57,6 +69,9 @@ async fn set_setting(
     Input(input): Input<SettingInput>,
 ) -> Result<Json<SettingView>, Problem> {
     let spec = resolve_setting(&name).ok_or_else(|| Problem::not_found("setting"))?;
+    if let Some(text) = input.value.as_str() {
+        validate_syntax(spec.name, text).map_err(|problem| Problem::invalid("value", problem))?;
+    }
     let value = (!input.value.is_null()).then(|| input.value.to_string());
     if let Some(value) = &value {
         spec.validate(value).map_err(|problem| Problem::invalid("value", problem))?;

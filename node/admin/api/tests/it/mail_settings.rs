@@ -33,6 +33,24 @@ async fn network_groups_can_be_used_in_access_rules() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mistyped_scanner_address_is_rejected_and_named() {
+    let (_node, mut admin) = started().await;
+    for (path, valid) in [
+        ("settings/filter.scanners", "clamd://127.0.0.1:3310"),
+        ("settings/filter.external", "rspamd://127.0.0.1:11333"),
+    ] {
+        let mistyped = json!({"value": format!("{valid}, scanner.test:3310")});
+        let problem = send(&mut admin, "PUT", path, mistyped, 422).await;
+        assert_eq!(problem["field"], "value");
+        assert!(problem.to_string().contains("scanner.test:3310"), "{problem}");
+        for value in [valid, ""] {
+            let saved = send(&mut admin, "PUT", path, json!({"value": value}), 200).await;
+            assert_eq!(saved["value"], value);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etrn_server_uses_a_named_time_range() {
     let (_node, mut admin) = started().await;
     let etrn = |during: &str| {
