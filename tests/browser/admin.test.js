@@ -343,7 +343,6 @@ test("a group and an alias can be added, changed and removed, and an address be 
   await go(page, "Groups");
   await page.getByRole("button", { name: "Add a group" }).click();
   await dialog.getByRole("textbox", { name: "Name", exact: true }).fill(group);
-  await dialog.getByLabel("Additional addresses").fill(group);
   await dialog.getByLabel("Add a member").fill(NAME);
   await page.getByRole("option").first().click();
   await dialog.getByRole("list", { name: "Members" }).getByText(NAME).first().waitFor();
@@ -430,17 +429,21 @@ test("every page of the administration shows itself, on a desk and on a phone", 
 test("a setting can be changed and goes back to its default", async () => {
   const tab = await administrator();
   const { page } = tab;
-  const dialog = page.getByRole("dialog");
   await go(page, "All settings");
-  const open = () => page.getByRole("row", { name: /ldap.time_limit_seconds/ }).getByRole("button").click();
-  await open();
-  await dialog.getByRole("textbox").fill("44");
-  await dialog.getByRole("button", { name: "Save" }).click();
-  await page.getByText("44 seconds (changed)").waitFor();
-  await open();
-  await dialog.getByRole("button", { name: "Reset to default" }).click();
-  await dialog.waitFor({ state: "hidden" });
-  await page.getByText("(changed)").waitFor({ state: "detached" });
+  const form = page.getByRole("form", { name: "Search limits" });
+  const field = form.getByRole("textbox", { name: "Search timeout" });
+  const save = async () => {
+    await form.getByRole("button", { name: "Save" }).click();
+    await form.getByText("Saved", { exact: true }).waitFor();
+    await page.reload();
+  };
+  await field.fill("44");
+  await save();
+  assert.equal(await field.inputValue(), "44");
+  await form.getByRole("button", { name: "Reset to default" }).click();
+  await save();
+  assert.equal(await field.inputValue(), "30");
+  assert.equal(await form.getByRole("button", { name: "Reset to default" }).count(), 0);
   await go(page, "Audit log");
   await page.getByText(/ldap.time_limit_seconds/).first().waitFor();
   await page.getByRole("searchbox").fill("LDAP.TIME");

@@ -26,34 +26,30 @@ async function api(method, path, data) {
   return answer.json();
 }
 
-const column = (at) => page.locator(`tbody td:nth-child(${at})`).allInnerTexts();
+const amount = async (name) => [await page.getByRole("textbox", { name }).inputValue(), await page.getByLabel(`Unit: ${name}`).locator(":checked").textContent()];
 
 test("an old address leads on, and every setting has a page where it is needed", async () => {
   await page.goto(`${URL}/settings?from=bookmark`);
-  await page.getByRole("table", { name: "Settings" }).waitFor();
+  await page.getByRole("form", { name: "Lockout" }).waitFor();
   assert.equal(page.url(), `${URL}/admin/settings?from=bookmark`);
-  const [labels, homes, names] = [await column(1), await column(3), await column(4)];
-  assert.equal(names.length, (await api("get", "settings")).length);
-  assert.deepEqual(names.filter((name, at) => !homes[at].includes("›") || labels[at] === name), [], "give them a home in settings/homes.ts");
-  await page.getByRole("button", { name: "Name", exact: true }).click();
-  await page.locator('th[aria-sort="ascending"]').waitFor();
-  assert.equal((await column(4))[0], "attachments.check_sent");
+  const withHome = await page.locator("form", { has: page.getByRole("link", { name: "›" }) }).locator("label[id]").evaluateAll((labels) => labels.map((label) => label.control.id));
+  assert.deepEqual(withHome.toSorted(), (await api("get", "settings")).map((one) => one.name).toSorted(), "give them a home in settings/homes.ts");
 });
 
 test("sizes and times are shown and typed in units", async () => {
   await go(page, "Limits");
-  await page.getByText("30 minutes", { exact: true }).waitFor();
+  assert.deepEqual(await amount("Idle timeout for mail clients"), ["30", "minutes"]);
   await assertAccessible(page);
   await shot(page, "limits");
-  await page.getByRole("button", { name: "Maximum message size" }).click();
-  const dialog = page.getByRole("dialog");
-  assert.equal(await dialog.getByRole("textbox").inputValue(), "50");
-  await dialog.getByRole("combobox").selectOption("GB");
-  await dialog.getByRole("button", { name: "Save" }).click();
-  await dialog.getByText("Enter a value from 64 KB to 256 MB.").waitFor();
-  await dialog.getByRole("textbox").fill("0.125");
-  await dialog.getByRole("button", { name: "Save" }).click();
-  await page.getByText("128 MB (changed)").waitFor();
+  assert.deepEqual(await amount("Maximum message size"), ["50", "MB"]);
+  await page.getByLabel("Unit: Maximum message size").selectOption("GB");
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Enter a value from 64 KB to 256 MB.").waitFor();
+  await page.getByRole("textbox", { name: "Maximum message size" }).fill("0.125");
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Saved", { exact: true }).waitFor();
+  await page.reload();
+  assert.deepEqual(await amount("Maximum message size"), ["128", "MB"]);
   assert.equal((await api("get", "settings")).find((one) => one.name === "smtp.max_message_bytes").value, 128 << 20);
   await api("put", "settings/smtp.max_message_bytes", { value: null });
 });
@@ -114,7 +110,7 @@ test("keys keep a session alive, and a page that is left alone notices its end",
   await api("put", "settings/http.idle_seconds", { value: 3600 });
   await page.clock.install();
   await page.goto(`${URL}/admin/sessions`);
-  await page.getByText("1 hour (changed)").waitFor();
+  assert.deepEqual(await amount("Idle session timeout"), ["1", "hours"]);
   await loaded(page);
   const told = page.waitForResponse("**/session/activity");
   await page.keyboard.press("Tab");

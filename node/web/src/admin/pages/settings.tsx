@@ -1,49 +1,51 @@
-import { Anchor, Text, TextInput } from "@mantine/core";
+import { Anchor, Checkbox, Group, Stack, TextInput } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
+import { t } from "../../shared/language";
 import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { wayTo } from "../areas";
-import { Sortable } from "../parts/sortable";
-import { homeOf } from "../settings/homes";
-import { type Setting, SettingEditor, useSettings, Value } from "../settings/setting";
+import { SettingsForm } from "../settings/form";
+import { homeOf, SECTIONS } from "../settings/homes";
+import { helpOf, isDefault, type Setting, settingsOf, useSettings } from "../settings/setting";
 
 // Pages that are nothing but their settings, which the frame puts below each page.
 const only = (title: string, about: string) => () => <Page title={title} about={about}>{null}</Page>;
 
-export const AddressBookPage = only("Global address list", "Mail clients and phones search the global address list over LDAP.");
-export const LimitsPage = only("Limits", "These limits apply to all users. Users and groups can also have their own limits.");
-export const SessionsPage = only("Sessions and images", "These settings apply to all domains. The session limits also apply to the admin console.");
-export const PasswordsPage = only("Passwords", "Set the password policy and the lockout that protects against password guessing.");
+export const AddressBookPage = only(t("Global address list"), t("Mail clients and phones search the global address list over LDAP."));
+export const LimitsPage = only(t("Limits"), t("These limits apply to all users. Users and groups can also have their own limits."));
+export const SessionsPage = only(t("Sessions and images"), t("These settings apply to all domains. The session limits also apply to the admin console."));
+export const PasswordsPage = only(t("Passwords"), t("Set the password policy and the lockout that protects against password guessing."));
 
-const where = (setting: Setting) => wayTo(homeOf(setting.name).at ?? "");
+function searchText(setting: Setting): string {
+  const { at, label } = homeOf(setting.name);
+  return [setting.name, setting.alias, label, helpOf(setting), setting.description, wayTo(at ?? "")].join(" ").toLowerCase();
+}
 
 export function SettingsPage() {
   const settings = useSettings();
   const [search, setSearch] = useState("");
-  const [opened, setOpened] = useState<Setting | null>(null);
-  const wanted = search.trim().toLowerCase();
+  const [changedOnly, setChangedOnly] = useState(false);
+  const filter = (setting: Setting) => searchText(setting).includes(search.trim().toLowerCase()) && !(changedOnly && isDefault(setting));
   return (
-    <Page title="All settings" about="Settings apply to the whole cluster and take effect immediately. Each setting also appears on the page that it relates to.">
-      <TextInput type="search" aria-label="Search" placeholder="Search" maw={420} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />
+    <Page title={t("All settings")} about={t("Settings apply to the whole cluster and take effect immediately. Each setting also appears on the page that it relates to.")}>
+      <Group>
+        <TextInput type="search" aria-label={t("Search")} placeholder={t("Search")} flex={1} miw={180} maw={420} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />
+        <Checkbox label={t("Only settings that differ from the default")} checked={changedOnly} onChange={(e) => setChangedOnly(e.currentTarget.checked)} />
+      </Group>
       <Loaded query={settings}>
-        {(all) => {
-          const found = all.filter((one) => `${one.name} ${homeOf(one.name).label} ${one.description} ${where(one)}`.toLowerCase().includes(wanted));
-          return found.length === 0 ? (
-            <Empty title="Nothing matches" />
-          ) : (
-            <Sortable label="Settings" rows={found} rowKey={(setting) => setting.name} onOpen={setOpened}
-              columns={[
-                { title: "Setting", cell: (setting) => homeOf(setting.name).label, by: true },
-                { title: "Value", cell: (setting) => <Value setting={setting} /> },
-                { title: "Page", cell: (setting) => (where(setting) ? <Anchor component={Link} to={homeOf(setting.name).at} size="sm">{where(setting)}</Anchor> : "this page only"), by: where },
-                { title: "Name", cell: (setting) => <Text span size="sm" c="dimmed">{setting.name}</Text>, by: (setting) => setting.name },
-              ]} />
-          );
-        }}
+        {(all) => (
+          <Stack maw={900}>
+            {SECTIONS.map((section) => (
+              <SettingsForm key={section.title} title={section.title} settings={settingsOf(section, all)} filter={filter} withNames
+                aside={<Anchor component={Link} to={section.at} size="sm">{wayTo(section.at)}</Anchor>} />
+            ))}
+            <SettingsForm title={t("Other settings")} settings={all.filter((setting) => !homeOf(setting.name).at)} filter={filter} />
+            {!all.some(filter) && <Empty title={t("Nothing matches")} />}
+          </Stack>
+        )}
       </Loaded>
-      {opened && <SettingEditor setting={opened} close={() => setOpened(null)} />}
     </Page>
   );
 }

@@ -1,34 +1,100 @@
 // Sizes and times in the units that people think in. The node counts in bytes, seconds and so on.
 
-import { Group, Input, NativeSelect, NumberInput } from "@mantine/core";
+import { Group, Input, NativeSelect, NumberInput, type NumberInputProps } from "@mantine/core";
 import { useId, useState } from "react";
 
-/** Names with what each is worth in the node's unit, smallest first. */
-export type Units = [name: string, worth: number][];
+import { locale, plural, t } from "../../shared/language";
 
-export const BYTES: Units = [["bytes", 1], ["KB", 2 ** 10], ["MB", 2 ** 20], ["GB", 2 ** 30], ["TB", 2 ** 40]];
-export const SECONDS: Units = [["seconds", 1], ["minutes", 60], ["hours", 3600], ["days", 86_400]];
+interface Unit {
+  label: string;
+  /** The size of the unit in the node's unit. */
+  worth: number;
+  /** Formats a number with the unit, if the label alone does not suffice. */
+  format?: (n: number) => string;
+  /** Whether the unit is preselected for an empty field and for 0. */
+  usual?: boolean;
+}
+
+/** Units in ascending order. */
+export type Units = Unit[];
+
+export const BYTES: Units = [
+  { label: t("bytes"), worth: 1 },
+  { label: "KB", worth: 2 ** 10 },
+  { label: "MB", worth: 2 ** 20, usual: true },
+  { label: "GB", worth: 2 ** 30 },
+  { label: "TB", worth: 2 ** 40 },
+];
+
+export const SECONDS: Units = [
+  { label: t("seconds"), worth: 1, format: (n) => plural(n, "{n} second", "{n} seconds") },
+  { label: t("minutes"), worth: 60, format: (n) => plural(n, "{n} minute", "{n} minutes") },
+  { label: t("hours"), worth: 3600, format: (n) => plural(n, "{n} hour", "{n} hours"), usual: true },
+  { label: t("days"), worth: 86_400, format: (n) => plural(n, "{n} day", "{n} days") },
+];
+
+const SECONDS_BY_SUFFIX = { seconds: 1, minutes: 60, hours: 3600, days: 86_400 };
 
 /** A setting's name ends with its unit. */
 export function unitsOf(setting: string): Units | undefined {
-  if (setting.endsWith("bytes_per_second")) return BYTES.slice(0, -1).map(([name, worth]) => [`${name}/s`, worth]);
+  if (setting.endsWith("bytes_per_second")) return BYTES.slice(0, -1).map((unit) => ({ ...unit, label: `${unit.label}/s` }));
   if (setting.endsWith("bytes")) return BYTES;
-  const own = SECONDS.find(([name]) => setting.endsWith(name))?.[1];
-  return own ? SECONDS.filter(([, worth]) => worth >= own).map(([name, worth]) => [name, worth / own]) : undefined;
+  const own = Object.entries(SECONDS_BY_SUFFIX).find(([suffix]) => setting.endsWith(suffix))?.[1];
+  return own ? SECONDS.filter((unit) => unit.worth >= own).map((unit) => ({ ...unit, worth: unit.worth / own })) : undefined;
 }
 
-/** The largest unit in which a number is whole; for nought a handy one. */
-function fitting(value: number, units: Units): Units[number] {
-  if (value === 0) return units.find(([name]) => /^(MB|hours)/.test(name)) ?? units[0];
-  return units.filter(([, worth]) => value % worth === 0).at(-1) ?? units[0];
+/** Returns the largest unit in which the value is a whole number. */
+function fitting(value: number, units: Units): Unit {
+  if (value === 0) return units.find((unit) => unit.usual) ?? units[0];
+  return units.filter((unit) => value % unit.worth === 0).at(-1) ?? units[0];
 }
 
 export function amount(value: number, units: Units): string {
-  const [name, worth] = fitting(value, units);
-  return `${(value / worth).toLocaleString()} ${value === worth ? name.replace(/(?<=[a-z])s$/, "") : name}`;
+  const { label, worth, format } = fitting(value, units);
+  return format?.(value / worth) ?? `${(value / worth).toLocaleString(locale)} ${label}`;
 }
 
-/** A number and its unit. `null` is an empty field. */
+/** What the two fields hold, and the value that it stands for. */
+interface Typed {
+  number: number | string;
+  worth: number;
+  value: number | null;
+}
+
+function typedOf(value: number | null, units: Units): Typed {
+  const { worth } = fitting(value ?? 0, units);
+  return { number: value === null ? "" : value / worth, worth, value };
+}
+
+type AmountFieldProps = Omit<NumberInputProps, "label" | "value" | "onChange"> & {
+  /** Names the unit field for screen readers. */
+  label: string;
+  units: Units;
+  value: number | null;
+  onChange: (value: number | null) => void;
+};
+
+/** A number and its unit, without a label. `null` is an empty field. */
+export function AmountField({ label, units, value, onChange, ...input }: AmountFieldProps) {
+  const [typed, setTyped] = useState(() => typedOf(value, units));
+  if (typed.value !== value) setTyped(typedOf(value, units));
+  const change = (number: number | string, worth: number) => {
+    // A small positive amount must not be rounded to 0, which often means "unlimited".
+    const next = number === "" ? null : Math.max(Math.sign(Number(number)), Math.round(Number(number) * worth));
+    const valid = Number.isNaN(next) ? null : next;
+    setTyped({ number, worth, value: valid });
+    onChange(valid);
+  };
+  return (
+    <Group gap="xs" wrap="nowrap">
+      <NumberInput {...input} value={typed.number} onChange={(number) => change(number, typed.worth)} min={0} allowNegative={false} hideControls />
+      <NativeSelect aria-label={t("Unit: {label}", { label })} flex="none" value={String(typed.worth)} disabled={input.readOnly}
+        onChange={(e) => change(typed.number, Number(e.currentTarget.value))} data={units.map((unit) => ({ label: unit.label, value: String(unit.worth) }))} />
+    </Group>
+  );
+}
+
+/** An `AmountField` with a label that keeps its own value. */
 export function AmountInput(props: {
   label: string;
   description?: string;
@@ -41,21 +107,11 @@ export function AmountInput(props: {
   autoFocus?: boolean;
 }) {
   const id = useId();
-  const [worth, setWorth] = useState(fitting(props.initial ?? 0, props.units)[1]);
-  const [number, setNumber] = useState<number | string>(typeof props.initial === "number" ? props.initial / worth : "");
-  const change = (number: number | string, worth: number) => {
-    setNumber(number);
-    setWorth(worth);
-    props.onChange(number === "" ? null : Math.max(Math.sign(Number(number)), Math.round(Number(number) * worth)));
-  };
+  const [value, setValue] = useState(props.initial ?? null);
   return (
     <Input.Wrapper id={id} label={props.label} description={props.description || undefined} error={props.error}>
-      <Group gap="xs" wrap="nowrap" my={4}>
-        <NumberInput id={id} value={number} onChange={(number) => change(number, worth)} min={0} allowNegative={false} hideControls flex={1} maw={260}
-          placeholder={props.placeholder} readOnly={props.readOnly} data-autofocus={props.autoFocus || undefined} />
-        <NativeSelect aria-label={`Unit: ${props.label}`} value={String(worth)} disabled={props.readOnly} onChange={(e) => change(number, Number(e.currentTarget.value))}
-          data={props.units.map(([label, worth]) => ({ label, value: String(worth) }))} />
-      </Group>
+      <AmountField id={id} label={props.label} units={props.units} value={value} onChange={(next) => { setValue(next); props.onChange(next); }}
+        flex={1} maw={260} my={4} placeholder={props.placeholder} readOnly={props.readOnly} data-autofocus={props.autoFocus || undefined} />
     </Input.Wrapper>
   );
 }

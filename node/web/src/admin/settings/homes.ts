@@ -1,6 +1,8 @@
 // Where each setting stands and what it is called. The node's table says what it takes and what it does.
 
-/** Its label; and a help in place of the node's description, where that speaks of seconds or bytes. */
+import { t } from "../../shared/language";
+
+/** A label, which is shown with the server's description, or a label with its own help. The help is empty where the label says everything. */
 type Words = string | [label: string, help: string];
 
 export interface Section {
@@ -13,140 +15,140 @@ export interface Section {
 }
 
 export const SECTIONS: Section[] = [
-  { at: "/address-book", title: "Visibility and sorting", settings: {
-    "ldap.own_domain_only": "Restrict to the user’s own domain",
-    "ldap.sort_language": "Sort language",
+  { at: "/address-book", title: t("Visibility and sorting"), settings: {
+    "ldap.own_domain_only": [t("Restrict to the user’s own domain"), t("Users see only the users, contacts, groups and rooms of their own domain. Use this if several organisations share the server.")],
+    "ldap.sort_language": [t("Sort language"), t("Enter a language tag, such as de or de-u-co-phonebk. If empty, a language-neutral order is used.")],
   } },
-  { at: "/address-book", title: "Search limits", settings: {
-    "ldap.size_limit": "Maximum results per search",
-    "ldap.time_limit_seconds": ["Search timeout", ""],
-    "ldap.user_searches": "Maximum searches per user",
-    "ldap.user_entries": "Maximum results per user",
-    "ldap.user_window_seconds": ["Rate limit window", "Each node counts a user’s searches and results over this period."],
+  { at: "/address-book", title: t("Search limits"), settings: {
+    "ldap.size_limit": [t("Maximum results per search"), ""],
+    "ldap.time_limit_seconds": [t("Search timeout"), ""],
+    "ldap.user_searches": [t("Maximum searches per user"), t("This limit applies within the rate limit window. 0 means unlimited.")],
+    "ldap.user_entries": [t("Maximum results per user"), t("This limit applies within the rate limit window. 0 means unlimited.")],
+    "ldap.user_window_seconds": [t("Rate limit window"), t("Each node counts a user’s searches and results over this period.")],
   } },
-  { at: "/domains", title: "Addresses", settings: {
-    "smtp.subaddress_sign": "Subaddress separator (plus addressing)",
-    "auth.domain_addresses": "Default sign-in domain by IP address",
+  { at: "/domains", title: t("Addresses"), settings: {
+    "smtp.subaddress_sign": [t("Subaddress separator (plus addressing)"), t("With +, mail for anna+shop reaches anna, unless an account has exactly that address. This also applies to groups, aliases and rooms.")],
+    "auth.domain_addresses": [t("Default sign-in domain by IP address"), t("Each entry assigns a domain to an IP address of a node. Users of that domain who connect to the address can sign in without the domain name.")],
   } },
-  { at: "/records", title: "Encryption", settings: { "smtp.mta_sts": "MTA-STS policy mode" } },
-  { at: "/queue", title: "Delayed mail", settings: {
-    "queue.delay_report_hours": ["Send a delay warning after", "The sender is notified if a message is still in the queue after this time."],
-    "queue.give_up_hours": ["Maximum queue lifetime", "A message that cannot be delivered within this time is bounced to its sender."],
+  { at: "/records", title: t("Encryption"), settings: { "smtp.mta_sts": [t("MTA-STS policy mode"), t("An enforced policy makes senders defer mail rather than send it to your servers unencrypted.")] } },
+  { at: "/queue", title: t("Delayed mail"), settings: {
+    "queue.delay_report_hours": [t("Send a delay warning after"), t("The sender is notified if a message is still in the queue after this time.")],
+    "queue.give_up_hours": [t("Maximum queue lifetime"), t("A message that cannot be delivered within this time is bounced to its sender.")],
   } },
-  { at: "/filter", title: "Spam filter", settings: {
-    "filter.junk_points": "Spam score threshold for Junk",
-    "filter.refuse_points": "Spam score threshold for rejection",
-    "filter.policy": "Action on DMARC failure",
-    "filter.address_lists": "IP block lists (DNSBL)",
-    "filter.link_lists": "URL block lists (URIBL)",
-    "filter.traps": "Spam traps",
-    "filter.rater": "External spam filter",
-    "smtp.trusted_networks": "Trusted inbound gateways",
+  { at: "/filter", title: t("Spam filter"), settings: {
+    "filter.junk_points": [t("Spam score threshold for Junk"), t("External mail with at least this score is delivered to the Junk folder. 0 disables this action.")],
+    "filter.refuse_points": [t("Spam score threshold for rejection"), t("External mail with at least this score is rejected. 0 disables this action.")],
+    "filter.policy": [t("Action on DMARC failure"), t("This applies if the sender’s domain requests rejection or quarantine.")],
+    "filter.address_lists": [t("IP block lists (DNSBL)"), t("By adding a list, you accept its terms of use. If the list requires an access key, the key is part of the name.")],
+    "filter.link_lists": [t("URL block lists (URIBL)"), t("These DNS block lists name the domains that links in spam point to.")],
+    "filter.traps": [t("Spam traps"), t("Senders to these unused addresses are treated as spammers, and other mail is compared with their messages.")],
+    "filter.rater": [t("External spam filter"), t("Enter rspamd://host:11333 for Rspamd or spamd://host:783 for SpamAssassin. It scores external mail in addition to the built-in filter.")],
+    "smtp.trusted_networks": [t("Trusted inbound gateways"), t("Enter the networks of filtering services, gateways and backup MX servers that relay mail to this server. Their unknown recipients never count against their IP address.")],
   } },
-  { at: "/filter", title: "Antivirus and attachment filter", settings: {
-    "filter.scanners": "Virus scanners",
-    "filter.scanner_patience_minutes": ["Virus scanner timeout", "If no scanner responds within this time, mail is delivered and marked as not scanned. With 0, mail waits until a scanner responds."],
-    "attachments.programs": "Executables and scripts",
-    "attachments.macros": "Office files with macros",
-    "attachments.encrypted": "Password-protected files",
-    "attachments.unchecked": "Files that cannot be inspected",
-    "attachments.pages": "HTML attachments",
-    "attachments.check_sent": "Also reject executables from your own users",
-    "attachments.exempt": "Attachment filter exemptions",
+  { at: "/filter", title: t("Antivirus and attachment filter"), settings: {
+    "filter.scanners": [t("Virus scanners"), t("Enter clamd://host:3310 (ClamAV), icap://host:1344/service or milter://host:7357. The first scanner that responds decides. Without a scanner, mail is not scanned for viruses.")],
+    "filter.scanner_patience_minutes": [t("Virus scanner timeout"), t("If no scanner responds within this time, mail is delivered and marked as not scanned. With 0, mail waits until a scanner responds.")],
+    "attachments.programs": [t("Executables and scripts"), t("This includes files inside archives.")],
+    "attachments.macros": [t("Office files with macros"), ""],
+    "attachments.encrypted": [t("Password-protected files"), t("This applies to archives and documents.")],
+    "attachments.unchecked": [t("Files that cannot be inspected"), t("These files are damaged, use an unknown archive format or exceed a limit.")],
+    "attachments.pages": [t("HTML attachments"), t("HTML attachments are often used for phishing.")],
+    "attachments.check_sent": [t("Also reject executables from your own users"), ""],
+    "attachments.exempt": [t("Attachment filter exemptions"), t("Enter addresses or domains. The exemption covers mail that is verified as coming from them, and mail to the local addresses in the list, including groups.")],
   } },
-  { at: "/sending", title: "Sending limits and relaying", settings: {
-    "smtp.outside_recipients_hourly": "External recipients per user per hour",
-    "smtp.outside_recipients_daily": "External recipients per user per day",
-    "smtp.sending_networks": "Relay for trusted networks",
-    "smtp.remote_port": "Outbound SMTP port",
+  { at: "/sending", title: t("Sending limits and relaying"), settings: {
+    "smtp.outside_recipients_hourly": [t("External recipients per user per hour"), t("This limit reduces the damage from a compromised account. 0 means unlimited.")],
+    "smtp.outside_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
+    "smtp.sending_networks": [t("Relay for trusted networks"), t("Devices and applications in these networks, such as scanners, may send mail to external recipients without authentication.")],
+    "smtp.remote_port": [t("Outbound SMTP port"), t("Change this port from 25 only for tests.")],
   } },
-  { at: "/limits", title: "Messages and mailboxes", settings: {
-    "smtp.max_message_bytes": ["Maximum message size", "This limit applies to inbound and outbound mail over all protocols. Encoding increases the size of attachments by a third."],
-    "smtp.max_recipients": "Maximum recipients per message",
-    "smtp.max_hops": "Maximum hop count",
-    "mailbox.quota_bytes": ["Default mailbox quota", "This quota applies to users without an individual quota. New users receive it as their individual quota. 0 means unlimited."],
+  { at: "/limits", title: t("Messages and mailboxes"), settings: {
+    "smtp.max_message_bytes": [t("Maximum message size"), t("This limit applies to inbound and outbound mail over all protocols. Encoding increases the size of attachments by a third.")],
+    "smtp.max_recipients": [t("Maximum recipients per message"), ""],
+    "smtp.max_hops": [t("Maximum hop count"), t("A message with more Received header fields is treated as a mail loop.")],
+    "mailbox.quota_bytes": [t("Default mailbox quota"), t("This quota applies to users without an individual quota. New users receive it as their individual quota. 0 means unlimited.")],
   } },
-  { at: "/limits", title: "Connections", settings: {
-    "sessions.per_address": "Maximum connections per IP address or user",
-    "sessions.total": "Maximum connections per service",
-    "sessions.idle_seconds": ["Idle timeout for mail clients", "A connection is closed after it has been idle for this time."],
+  { at: "/limits", title: t("Connections"), settings: {
+    "sessions.per_address": [t("Maximum connections per IP address or user"), t("This limit applies to each service. Connections that have signed in do not count towards the limit of the IP address.")],
+    "sessions.total": [t("Maximum connections per service"), ""],
+    "sessions.idle_seconds": [t("Idle timeout for mail clients"), t("A connection is closed after it has been idle for this time.")],
   } },
-  { at: "/sessions", title: "Sessions", settings: {
-    "http.session_seconds": ["Maximum session lifetime", "Users must sign in again after this time. A domain can set a shorter lifetime."],
-    "http.idle_seconds": ["Idle session timeout", "Users are signed out after this time without keyboard or mouse activity. 0 disables the timeout. A domain can set a shorter one."],
-    "http.same_network": "Bind sessions to the client’s network",
+  { at: "/sessions", title: t("Sessions"), settings: {
+    "http.session_seconds": [t("Maximum session lifetime"), t("Users must sign in again after this time. A domain can set a shorter lifetime.")],
+    "http.idle_seconds": [t("Idle session timeout"), t("Users are signed out after this time without keyboard or mouse activity. 0 disables the timeout. A domain can set a shorter one.")],
+    "http.same_network": [t("Bind sessions to the client’s network"), t("A session is valid only in the network in which the user signed in (IPv4 /24, IPv6 /56). Phones change networks often.")],
   } },
-  { at: "/sessions", title: "Images", settings: { "http.remote_pictures": "Load remote images on request" } },
-  { at: "/sources", title: "Synchronisation and password verification", settings: {
-    "sources.interval_seconds": ["Synchronisation interval", ""],
-    "auth.cached_passwords_hours": ["Cached password lifetime", "While a directory is unreachable, a password is accepted for this time after it was last verified. 0 disables cached passwords."],
-    "auth.upstream.failures": "Maximum failed attempts forwarded to the directory",
-    "auth.upstream.seconds": ["Window for forwarded attempts", "Failed attempts are counted over this period. The same wrong password is not forwarded twice within it."],
-    "auth.password_by_kerberos": "Verify passwords with Kerberos",
+  { at: "/sessions", title: t("Images"), settings: { "http.remote_pictures": [t("Load remote images on request"), t("The nodes fetch the images for users who choose to view them. If this is off, remote images are never shown.")] } },
+  { at: "/sources", title: t("Synchronisation and password verification"), settings: {
+    "sources.interval_seconds": [t("Synchronisation interval"), ""],
+    "auth.cached_passwords_hours": [t("Cached password lifetime"), t("While a directory is unreachable, a password is accepted for this time after it was last verified. 0 disables cached passwords.")],
+    "auth.upstream.failures": [t("Maximum failed attempts forwarded to the directory"), t("This limit applies per account. Keep it below the directory’s own lockout threshold.")],
+    "auth.upstream.seconds": [t("Window for forwarded attempts"), t("Failed attempts are counted over this period. The same wrong password is not forwarded twice within it.")],
+    "auth.password_by_kerberos": [t("Verify passwords with Kerberos"), t("Passwords of directory users are verified with Kerberos and the keytab instead of an LDAP bind.")],
   } },
-  { at: "/membership", title: "Machine account", settings: {
-    "directory.machine_password_days": ["Password rotation interval", "0 disables rotation."],
-    "directory.machine_key_overlap_hours": ["Grace period for the previous key", "Tickets issued for the previous key are accepted for this time after a rotation."],
+  { at: "/membership", title: t("Machine account"), settings: {
+    "directory.machine_password_days": [t("Password rotation interval"), t("0 disables rotation.")],
+    "directory.machine_key_overlap_hours": [t("Grace period for the previous key"), t("Tickets issued for the previous key are accepted for this time after a rotation.")],
   } },
-  { at: "/kerberos", title: "Tickets", settings: {
-    "auth.kerberos.require_tls": "Require TLS",
-    "auth.kerberos.rc4": "Allow RC4 encryption",
-    "http.kdc_proxy": "KDC proxy",
+  { at: "/kerberos", title: t("Tickets"), settings: {
+    "auth.kerberos.require_tls": [t("Require TLS"), t("Without TLS, an attacker who can modify the traffic can take over a session that was authenticated with a ticket.")],
+    "auth.kerberos.rc4": [t("Allow RC4 encryption"), t("RC4 is weak. Allow it only for a directory that does not yet support stronger encryption.")],
+    "http.kdc_proxy": [t("KDC proxy"), t("Computers on external networks can obtain Kerberos tickets over HTTPS (MS-KKDCP, path /KdcProxy).")],
   } },
-  { at: "/kerberos", title: "NTLM (for clients without Kerberos)", settings: {
-    "auth.ntlm.networks": "Allowed networks",
-    "auth.ntlm.require_channel_binding": "Require channel binding",
-    "auth.ntlm.local_hashes": "Allow NTLM for local users",
-    "auth.ntlm.max_skew_seconds": ["Maximum clock skew", ""],
+  { at: "/kerberos", title: t("NTLM (for clients without Kerberos)"), settings: {
+    "auth.ntlm.networks": [t("Allowed networks"), t("If the list is empty, NTLM is disabled.")],
+    "auth.ntlm.require_channel_binding": [t("Require channel binding"), t("NTLM authentication is rejected unless it is bound to the TLS connection (Extended Protection).")],
+    "auth.ntlm.local_hashes": [t("Allow NTLM for local users"), t("An encrypted NT hash is stored whenever a local password is set or verified.")],
+    "auth.ntlm.max_skew_seconds": [t("Maximum clock skew"), ""],
   } },
-  { at: "/passwords", title: "Password policy for local users", settings: {
-    "auth.password.min_length": "Minimum password length",
-    "auth.password.classes": "Required character classes",
-    "auth.password.history": "Password history",
-    "auth.password.max_age_days": ["Maximum password age", "With 0, passwords never expire."],
+  { at: "/passwords", title: t("Password policy for local users"), settings: {
+    "auth.password.min_length": [t("Minimum password length"), ""],
+    "auth.password.classes": [t("Required character classes"), t("The four classes are lower-case letters, upper-case letters, digits and other characters.")],
+    "auth.password.history": [t("Password history"), t("This many recent passwords, including the current one, cannot be reused. 0 disables the history.")],
+    "auth.password.max_age_days": [t("Maximum password age"), t("With 0, passwords never expire.")],
   } },
-  { at: "/passwords", title: "Lockout", settings: {
-    "auth.lockout.account_failures": "Account lockout threshold",
-    "auth.lockout.address_failures": "IP address lockout threshold",
-    "auth.lockout.seconds": ["Lockout duration", "Failed attempts are counted over a period of the same length."],
-    "auth.lockout.exempt_networks": "Networks exempt from lockout",
+  { at: "/passwords", title: t("Lockout"), settings: {
+    "auth.lockout.account_failures": [t("Account lockout threshold"), t("An account is locked out after this many failed sign-in attempts.")],
+    "auth.lockout.address_failures": [t("IP address lockout threshold"), t("An IP address is locked out after this many failed sign-in attempts.")],
+    "auth.lockout.seconds": [t("Lockout duration"), t("Failed attempts are counted over a period of the same length.")],
+    "auth.lockout.exempt_networks": [t("Networks exempt from lockout"), t("Their IP addresses are never locked out. Use this for proxies and third-party webmail servers.")],
   } },
-  { at: "/passwords", title: "Mail clients", settings: {
-    "auth.totp.app_passwords_only": "Require app passwords with two-factor authentication",
-    "auth.scram": "Offer SCRAM",
-    "auth.scram_plus": "Offer SCRAM with channel binding",
+  { at: "/passwords", title: t("Mail clients"), settings: {
+    "auth.totp.app_passwords_only": [t("Require app passwords with two-factor authentication"), t("Users with two-factor authentication then need an app password or a Kerberos ticket everywhere except in webmail and the admin console.")],
+    "auth.scram": [t("Offer SCRAM"), t("Clients that are offered SCRAM-SHA-256 do not fall back to another mechanism when it fails.")],
+    "auth.scram_plus": [t("Offer SCRAM with channel binding"), t("mutt and neomutt select SCRAM-SHA-256-PLUS if it is offered, but fail to complete it. Clients that are configured for it can always use it.")],
   } },
-  { at: "/client-certificates", title: "Client certificates", own: true, settings: {
-    "auth.certificates.ask": "Request client certificates",
-    "auth.certificates.authorities": "Trusted CAs for client certificates",
+  { at: "/client-certificates", title: t("Client certificates"), own: true, settings: {
+    "auth.certificates.ask": [t("Request client certificates"), t("Mail and address book clients can then sign in with a TLS certificate (SASL EXTERNAL).")],
+    "auth.certificates.authorities": t("Trusted CAs for client certificates"),
   } },
-  { at: "/cluster", title: "Replication and mailbox moves", settings: {
-    "cluster.replicas": "Replicas per new store",
-    "cluster.replace_after_seconds": ["Replace an unreachable node after", "The node’s replicas are reassigned to another node."],
-    "cluster.reseed_bytes_per_second": ["Bandwidth limit for seeding replicas", "This limit covers the databases that a node sends and the messages that it fetches. 0 means unlimited."],
-    "cluster.move_bytes_per_second": ["Bandwidth limit for mailbox moves", "This limit applies to each node. 0 means unlimited."],
-    "cluster.moves_at_once": "Concurrent mailbox moves",
+  { at: "/cluster", title: t("Replication and mailbox moves"), settings: {
+    "cluster.replicas": [t("Replicas per new store"), ""],
+    "cluster.replace_after_seconds": [t("Replace an unreachable node after"), t("The node’s replicas are reassigned to another node.")],
+    "cluster.reseed_bytes_per_second": [t("Bandwidth limit for seeding replicas"), t("This limit covers the databases that a node sends and the messages that it fetches. 0 means unlimited.")],
+    "cluster.move_bytes_per_second": [t("Bandwidth limit for mailbox moves"), t("This limit applies to each node. 0 means unlimited.")],
+    "cluster.moves_at_once": [t("Concurrent mailbox moves"), t("This limit applies to each store.")],
   } },
-  { at: "/cluster", title: "New nodes", settings: {
-    "cluster.invite_minutes": ["Invitation lifetime", ""],
-    "cluster.confirm_joins": "Require administrator approval",
+  { at: "/cluster", title: t("New nodes"), settings: {
+    "cluster.invite_minutes": [t("Invitation lifetime"), ""],
+    "cluster.confirm_joins": [t("Require administrator approval"), t("A node that joins with an invitation waits until an administrator approves it.")],
   } },
-  { at: "/certificate", title: "Let’s Encrypt (ACME)", own: true, settings: {
-    "tls.acme.agreed": "Obtain certificates with ACME",
-    "tls.acme.directory": "ACME directory URL",
+  { at: "/certificate", title: t("Let’s Encrypt (ACME)"), own: true, settings: {
+    "tls.acme.agreed": [t("Obtain certificates with ACME"), t("By turning this on, you accept the CA’s terms of service. The CA connects to port 443 of the nodes to validate each name.")],
+    "tls.acme.directory": [t("ACME directory URL"), ""],
   } },
-  { at: "/certificate", title: "Host names and ACME options", settings: {
-    "tls.names": "Additional host names",
-    "tls.acme.names": "Host names for ACME",
-    "tls.acme.contact": "ACME contact address",
-    "tls.acme.authorities": "Trusted CAs for the ACME server",
+  { at: "/certificate", title: t("Host names and ACME options"), settings: {
+    "tls.names": [t("Additional host names"), t("Enter other names by which clients reach the nodes. They are included in the certificates that the nodes generate.")],
+    "tls.acme.names": [t("Host names for ACME"), t("If the list is empty, the additional host names and those of all nodes are used, except names that public CAs do not certify.")],
+    "tls.acme.contact": [t("ACME contact address"), ""],
+    "tls.acme.authorities": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
   } },
-  { at: "/log", title: "Remote logging", settings: { "log.syslog": "Syslog server" } },
+  { at: "/log", title: t("Remote logging"), settings: { "log.syslog": [t("Syslog server"), t("Enter host or host:port for UDP (RFC 5424), or tcp://host:port. If empty, no logs are sent.")] } },
 ];
 
 /** One that has no home is known by its name, and found among all settings. */
 export function homeOf(name: string): { at?: string; label: string; help?: string } {
-  const section = SECTIONS.find((one) => name in one.settings);
+  const section = SECTIONS.find((one) => Object.hasOwn(one.settings, name));
   const words = section?.settings[name] ?? name;
   const [label, help] = typeof words === "string" ? [words] : words;
   return { at: section?.at, label, help };

@@ -1,0 +1,116 @@
+import { Button, Group, Paper, Stack, Text, Title } from "@mantine/core";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { type FormEvent, type ReactNode, useRef, useState } from "react";
+
+import { api, Problem } from "../../shared/api/client";
+import { plural, t } from "../../shared/language";
+import { useUnsavedWarning } from "../../shared/parts/form";
+import { useRights } from "../../shared/session";
+import { SettingField } from "./field";
+import { type Draft, matches, rangeError, type Setting, toDraft, toValue } from "./setting";
+
+/** The input that has not been saved, with its error, by the name of the setting. */
+type Edits = Record<string, { draft: Draft; error?: string } | undefined>;
+
+/** Omits the start of the server's message, which names the setting by its key. */
+function errorText(error: unknown): string {
+  if (!(error instanceof Problem)) return String(error);
+  return `${error.message.replace(/^\S+ must be a list of [^;]+; /, "")} ${error.remedy}`.trim();
+}
+
+/** Holds the input of a form and saves it. The API changes one setting per request, so saving stops at the first error and the rest stays unsaved. */
+function useEdits(settings: Setting[]) {
+  const queries = useQueryClient();
+  const [edits, setEdits] = useState<Edits>({});
+  const draftOf = (setting: Setting) => {
+    const edit = edits[setting.name];
+    return edit ? edit.draft : toDraft(setting, setting.value);
+  };
+  const changed = settings.filter((setting) => !matches(setting, draftOf(setting), setting.value));
+
+  const reject = (errors: [name: string, error: string][]) => {
+    for (const [name, error] of errors) setEdits((all) => ({ ...all, [name]: all[name] && { ...all[name], error } }));
+    document.getElementById(errors[0][0])?.focus();
+    return false;
+  };
+  const store = async (setting: Setting) => {
+    const { name } = setting;
+    const draft = draftOf(setting);
+    const value = matches(setting, draft, setting.default) ? null : toValue(draft);
+    const stored = await api("put", "/settings/{name}", { at: { name }, body: { value } });
+    queries.setQueryData<Setting[]>(["settings"], (all) => all?.map((one) => (one.name === name ? stored : one)));
+    // Input that was typed during the request is kept.
+    setEdits((all) => (all[name]?.draft === draft ? { ...all, [name]: undefined } : all));
+  };
+  const save = useMutation({
+    mutationFn: async () => {
+      const invalid = changed.flatMap((setting): [string, string][] => {
+        const error = rangeError(setting, draftOf(setting));
+        return error ? [[setting.name, error]] : [];
+      });
+      if (invalid.length > 0) return reject(invalid);
+      for (const setting of changed) {
+        try {
+          await store(setting);
+        } catch (error) {
+          return reject([[setting.name, errorText(error)]]);
+        }
+      }
+      return true;
+    },
+    onSettled: () => void queries.invalidateQueries(),
+  });
+  const edit = (setting: Setting, draft: Draft) => {
+    if (!save.isPending) save.reset();
+    setEdits((all) => ({ ...all, [setting.name]: { draft } }));
+  };
+  return { edits, draftOf, changed, edit, save, discard: () => setEdits({}) };
+}
+
+/** A titled group of settings that are saved together. */
+export function SettingsForm(props: {
+  title: string;
+  settings: Setting[];
+  /** Is displayed beside the title. */
+  aside?: ReactNode;
+  /** Hides the other settings, unless they have unsaved input. */
+  filter?: (setting: Setting) => boolean;
+  withNames?: boolean;
+}) {
+  const form = useRef<HTMLFormElement>(null);
+  const readOnly = !useRights().full;
+  const { edits, draftOf, changed, edit, save, discard } = useEdits(props.settings);
+  useUnsavedWarning(changed.length > 0);
+  // The buttons disappear after they are used, and the focus must not be lost with them.
+  const keepFocus = () => form.current?.focus({ preventScroll: true });
+  const submit = (event: FormEvent) => {
+    event.preventDefault();
+    if (document.activeElement instanceof HTMLButtonElement) keepFocus();
+    if (changed.length > 0 && !save.isPending) save.mutate();
+  };
+  const shown = props.settings.filter((setting) => changed.includes(setting) || (props.filter?.(setting) ?? true));
+  if (shown.length === 0) return null;
+  return (
+    <form ref={form} className="settings-form" aria-label={props.title} tabIndex={-1} onSubmit={submit} noValidate>
+      <Stack gap="xs" mb="sm">
+        <Group justify="space-between" align="baseline" gap="xs">
+          <Title order={2} size="h4">{props.title}</Title>
+          {props.aside}
+        </Group>
+        <Paper withBorder className="settings">
+          {shown.map((setting) => (
+            <SettingField key={setting.name} setting={setting} draft={draftOf(setting)} error={edits[setting.name]?.error}
+              onChange={(draft) => edit(setting, draft)} readOnly={readOnly} withName={props.withNames} />
+          ))}
+          {changed.length > 0 ? (
+            <Group className="settings-actions" justify="flex-end" gap="xs">
+              <Text size="sm" me="auto">{plural(changed.length, "{n} unsaved change", "{n} unsaved changes")}</Text>
+              <Button variant="default" disabled={save.isPending} onClick={() => { keepFocus(); discard(); }}>{t("Discard")}</Button>
+              <Button type="submit" loading={save.isPending}>{t("Save")}</Button>
+            </Group>
+          ) : save.data && <Text size="sm" px="md" py="sm" ta="end" role="status">{t("Saved")}</Text>}
+        </Paper>
+      </Stack>
+    </form>
+  );
+}
