@@ -56,7 +56,6 @@ test("a room is made, changed and removed", async () => {
   const dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Add a room or equipment" }).click();
   await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("pine");
-  await dialog.getByLabel("Additional addresses").fill("pine");
   await dialog.getByLabel("Capacity").fill("8");
   await dialog.getByLabel("Location").fill("2nd floor");
   await dialog.getByLabel("Add a booking delegate").fill("anna");
@@ -65,6 +64,7 @@ test("a room is made, changed and removed", async () => {
   await dialog.getByRole("button", { name: "Save" }).click();
   const row = page.getByRole("row", { name: /^pine/ });
   await row.getByText("Room for 8").waitFor();
+  await row.getByText(/^pine@/).waitFor();
   await row.getByRole("button").click();
   await dialog.getByRole("combobox", { name: "Type" }).click();
   await page.getByRole("option", { name: "Equipment" }).click();

@@ -3,7 +3,9 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
+import { AddressFields, useAddresses } from "../parts/addresses";
 import { Editor } from "../../shared/parts/editor";
 import { ExportButton } from "../parts/export";
 import { useFound } from "../parts/found";
@@ -16,17 +18,17 @@ type Detail = Schemas["GroupDetail"];
 export function GroupsPage() {
   return (
     <AccountsPage<Schemas["GroupView"]>
-      title="Groups"
-      about="A group distributes mail to its members and can grant them rights. Groups can be nested."
+      title={t("Groups")}
+      about={t("A group distributes mail to its members and can grant them rights. Groups can be nested.")}
       kind="groups"
-      add="Add a group"
+      add={t("Add a group")}
       load={(query) => api("get", "/groups", { query })}
       columns={[
-        { title: "Name", cell: (group) => group.name, by: "name" },
-        { title: "Address", cell: (group) => group.mail || "—", by: "mail" },
-        { title: "Members", cell: (group) => group.member_count, by: "members" },
-        { title: "Source", cell: (group) => (group.mapped ? "Directory" : "Local"), by: "origin" },
-        { title: "Admin role", cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)), by: "rights" },
+        { title: t("Name"), cell: (group) => group.name, by: "name" },
+        { title: t("Address"), cell: (group) => group.mail || "—", by: "mail" },
+        { title: t("Members"), cell: (group) => group.member_count, by: "members" },
+        { title: t("Source|origin"), cell: (group) => (group.mapped ? t("Directory") : t("Local")), by: "origin" },
+        { title: t("Admin role"), cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)), by: "rights" },
       ]}
       editor={(opened, close) => (opened.id ? <Existing id={opened.id} close={close} /> : <GroupEditor close={close} />)}
     />
@@ -34,14 +36,14 @@ export function GroupsPage() {
 }
 
 function Existing({ id, close }: { id: string; close: () => void }) {
-  const found = useFound("groups", id, (at) => api("get", "/groups/{id}", { at }), "Group", close);
+  const found = useFound("groups", id, (at) => api("get", "/groups/{id}", { at }), t("Group"), close);
   return found.data ? <GroupEditor before={found.data} close={close} /> : found.waiting;
 }
 
 const SENDERS = [
-  { value: "anyone", label: "Anyone, including external senders" },
-  { value: "inside", label: "Authenticated users only" },
-  { value: "members", label: "Members only" },
+  { value: "anyone", label: t("Anyone, including external senders") },
+  { value: "inside", label: t("Authenticated users only") },
+  { value: "members", label: t("Members only") },
 ];
 
 /** Who may write to a group. One of a directory can follow what that says. */
@@ -49,8 +51,8 @@ function sendersFor(before?: Detail) {
   if (!before?.mapped) {
     return SENDERS;
   }
-  const now = SENDERS.find((one) => one.value === before.senders)?.label ?? "Specific senders";
-  const there = before.senders_decided_here ? "Use the directory’s setting" : `Use the directory’s setting: ${now.toLowerCase()}`;
+  const now = SENDERS.find((one) => one.value === before.senders)?.label ?? t("Specific senders");
+  const there = before.senders_decided_here ? t("Use the directory’s setting") : t("Use the directory’s setting: {setting}", { setting: now.charAt(0).toLowerCase() + now.slice(1) });
   return [{ value: "directory", label: there }, ...SENDERS];
 }
 
@@ -58,6 +60,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
   const queries = useQueryClient();
   const readOnly = !useRights().changeAccounts;
   const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
+  const addresses = useAddresses(account, before?.addresses);
   const [members, setMembers] = useState((before?.members ?? []).map((member) => chosenAccount(member, member.kind)));
   const [rights, setRights] = useState<Schemas["RightsName"]>(before?.rights ?? "none");
   const [inside, setInside] = useState(before?.own_domain_only ?? false);
@@ -66,7 +69,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
   const save = useMutation({
     mutationFn: () => {
       const body = {
-        ...accountInput(account, before), members: members.map((member) => member.id), rights, own_domain_only: inside, members_may_send_as: sendAs, senders,
+        ...accountInput(account, before), addresses: addresses.addresses, members: members.map((member) => member.id), rights, own_domain_only: inside, members_may_send_as: sendAs, senders,
       };
       return before ? api("put", "/groups/{id}", { at: { id: before.id }, body }) : api("post", "/groups", { body });
     },
@@ -76,25 +79,26 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
     },
   });
   return (
-    <Editor title={before ? before.name : "Add a group"} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before ? before.name : t("Add a group")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.mapped && (
-        <RemoveButton label="Delete group" what={before.name} consequence="The members are not deleted, but they lose the rights that this group grants." onRemoved={close}
+        <RemoveButton label={t("Delete group")} what={before.name} consequence={t("The members are not deleted, but they lose the rights that this group grants.")} onRemoved={close}
           remove={() => api("delete", "/groups/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Name"
-          withAddresses="One per line. A group without an address cannot receive mail." />
-        <People title="Members" add="Add a member" none="No members" people={members} set={setMembers} readOnly={readOnly || Boolean(before?.mapped)}
+        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel={t("Name")}>
+          <AddressFields state={addresses} error={save.error} readOnly={readOnly} />
+        </AccountFields>
+        <People title={t("Members")} add={t("Add a member")} none={t("No members")} people={members} set={setMembers} readOnly={readOnly || Boolean(before?.mapped)}
           self={before?.id} />
-        {before && <Group><ExportButton group={before} label="Export members (CSV)" /></Group>}
-        <Select label="Admin role of members" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
+        {before && <Group><ExportButton group={before} label={t("Export members (CSV)")} /></Group>}
+        <Select label={t("Admin role of members")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
-        <Select label="Allowed senders" data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}
+        <Select label={t("Allowed senders")} data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setSenders((value ?? "anyone") as Schemas["Senders"])} />
-        <Switch label="Restrict members’ mail to their own domain" description="Members cannot send mail to other domains or receive mail from them." checked={inside} disabled={readOnly}
+        <Switch label={t("Restrict members’ mail to their own domain")} description={t("Members cannot send mail to other domains or receive mail from them.")} checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
-        <Switch label="Grant members Send As permission" description="Members can use the group’s addresses as the sender." checked={sendAs} disabled={readOnly}
+        <Switch label={t("Grant members Send As permission")} description={t("Members can use the group’s addresses as the sender.")} checked={sendAs} disabled={readOnly}
           onChange={(e) => setSendAs(e.currentTarget.checked)} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>

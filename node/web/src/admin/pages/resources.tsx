@@ -3,7 +3,9 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
+import { AddressFields, useAddresses } from "../parts/addresses";
 import { fieldError } from "../../shared/parts/feedback";
 import { Editor } from "../../shared/parts/editor";
 import { useFound } from "../parts/found";
@@ -16,18 +18,18 @@ type Resource = Schemas["ResourceView"];
 export function ResourcesPage() {
   return (
     <AccountsPage<Resource>
-      title="Rooms and equipment"
-      about="Users book rooms and equipment for meetings. Resources from an external directory are added automatically, and you assign their booking delegates here."
+      title={t("Rooms and equipment")}
+      about={t("Users book rooms and equipment for meetings. Resources from an external directory are added automatically, and you assign their booking delegates here.")}
       kind="resources"
-      add="Add a room or equipment"
-      empty={{ title: "There are no rooms or equipment yet", about: "Resources from an external directory are added automatically." }}
+      add={t("Add a room or equipment")}
+      empty={{ title: t("There are no rooms or equipment yet"), about: t("Resources from an external directory are added automatically.") }}
       load={(query) => api("get", "/resources", { query })}
       columns={[
-        { title: "Name", cell: (resource) => resource.display_name || resource.name, by: "display_name" },
-        { title: "Address", cell: (resource) => resource.mail || "—", by: "mail" },
-        { title: "Type", cell: kind },
-        { title: "Location", cell: (resource) => resource.place || "—", by: "place" },
-        { title: "Booking delegates", cell: (resource) => resource.manager_names.join(", ") || "None" },
+        { title: t("Name"), cell: (resource) => resource.display_name || resource.name, by: "display_name" },
+        { title: t("Address"), cell: (resource) => resource.mail || "—", by: "mail" },
+        { title: t("Type"), cell: kind },
+        { title: t("Location"), cell: (resource) => resource.place || "—", by: "place" },
+        { title: t("Booking delegates"), cell: (resource) => resource.manager_names.join(", ") || t("None") },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}
     />
@@ -35,12 +37,12 @@ export function ResourcesPage() {
 }
 
 function kind({ room, capacity }: Resource): string {
-  if (!room) return "Equipment";
-  return capacity ? `Room for ${capacity}` : "Room";
+  if (!room) return t("Equipment");
+  return capacity ? t("Room for {capacity}", { capacity }) : t("Room");
 }
 
 function Loader({ id, close }: { id?: string; close: () => void }) {
-  const found = useFound("resources", id, (at) => api("get", "/resources/{id}", { at }), "Room or equipment", close);
+  const found = useFound("resources", id, (at) => api("get", "/resources/{id}", { at }), t("Room or equipment"), close);
   if (!id) return <ResourceEditor close={close} />;
   return found.data ? <ResourceEditor before={found.data} close={close} /> : found.waiting;
 }
@@ -50,6 +52,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
   const readOnly = !useRights().changeAccounts;
   const fixed = readOnly || Boolean(before?.mapped);
   const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
+  const addresses = useAddresses(account, before?.addresses);
   const [room, setRoom] = useState(before?.room ?? true);
   const [capacity, setCapacity] = useState<number | string>(before?.capacity ?? "");
   const [place, setPlace] = useState(before?.place ?? "");
@@ -62,7 +65,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
     mutationFn: () => {
       const about = { room, capacity: room && capacity !== "" ? Number(capacity) : null, place, managers: managers.map((one) => one.id) };
       const terms = { window_days: days === "" ? null : Number(days), open_to_all: open, bookers: bookers.map((one) => one.id), ask_managers: ask };
-      const body = { ...accountInput(account, before), ...about, ...terms };
+      const body = { ...accountInput(account, before), addresses: addresses.addresses, ...about, ...terms };
       return before ? api("put", "/resources/{id}", { at: { id: before.id }, body }) : api("post", "/resources", { body });
     },
     onSuccess: async () => {
@@ -71,35 +74,36 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
     },
   });
   return (
-    <Editor title={before ? before.display_name || before.name : "Add a room or equipment"} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before ? before.display_name || before.name : t("Add a room or equipment")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !fixed && (
-        <RemoveButton label="Delete resource" what={before.display_name || before.name} consequence="The resource can no longer be booked, and mail to its address will be rejected." onRemoved={close}
+        <RemoveButton label={t("Delete resource")} what={before.display_name || before.name} consequence={t("The resource can no longer be booked, and mail to its address will be rejected.")} onRemoved={close}
           remove={() => api("delete", "/resources/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Name"
-          withAddresses="One per line. A resource without an address cannot receive mail." />
+        <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel={t("Name")}>
+          <AddressFields state={addresses} error={save.error} readOnly={readOnly} />
+        </AccountFields>
         <SimpleGrid cols={{ base: 1, xs: 3 }}>
-          <Select label="Type" data={[{ value: "room", label: "Room" }, { value: "equipment", label: "Equipment" }]} value={room ? "room" : "equipment"}
+          <Select label={t("Type")} data={[{ value: "room", label: t("Room") }, { value: "equipment", label: t("Equipment") }]} value={room ? "room" : "equipment"}
             allowDeselect={false} disabled={fixed} onChange={(value) => setRoom(value !== "equipment")} />
           {room && (
-            <NumberInput label="Capacity" value={capacity} onChange={setCapacity} min={0} max={100000} allowDecimal={false} readOnly={fixed}
+            <NumberInput label={t("Capacity")} value={capacity} onChange={setCapacity} min={0} max={100000} allowDecimal={false} readOnly={fixed}
               error={fieldError(save.error, "capacity")} />
           )}
-          <TextInput label="Location" value={place} readOnly={fixed} error={fieldError(save.error, "place")} onChange={(e) => setPlace(e.currentTarget.value)} />
+          <TextInput label={t("Location")} value={place} readOnly={fixed} error={fieldError(save.error, "place")} onChange={(e) => setPlace(e.currentTarget.value)} />
         </SimpleGrid>
-        <Text size="sm">Ordinary mail to the resource is delivered to its booking delegates, or rejected if it has none. Meeting requests are answered in either case.</Text>
-        <People title="Booking delegates" add="Add a booking delegate" description="Select users or groups." none="None (ordinary mail is rejected)" kinds={["user", "group"]}
+        <Text size="sm">{t("Ordinary mail to the resource is delivered to its booking delegates, or rejected if it has none. Meeting requests are answered in either case.")}</Text>
+        <People title={t("Booking delegates")} add={t("Add a booking delegate")} description={t("Select users or groups.")} none={t("None (ordinary mail is rejected)")} kinds={["user", "group"]}
           people={managers} set={setManagers} readOnly={readOnly} error={fieldError(save.error, "managers")} />
-        <NumberInput label="Booking window (days)" placeholder="180" value={days} onChange={setDays} min={1} max={1080} allowDecimal={false}
+        <NumberInput label={t("Booking window (days)")} placeholder="180" value={days} onChange={setDays} min={1} max={1080} allowDecimal={false}
           readOnly={readOnly} error={fieldError(save.error, "window_days")} />
-        <Switch label="Allow all users to book" checked={open} disabled={readOnly} onChange={(e) => setOpen(e.currentTarget.checked)} />
+        <Switch label={t("Allow all users to book")} checked={open} disabled={readOnly} onChange={(e) => setOpen(e.currentTarget.checked)} />
         {!open && (
-          <People title="Users who can book" add="Add a user who can book" description="Select users or groups." none="Booking delegates only" kinds={["user", "group"]}
+          <People title={t("Users who can book")} add={t("Add a user who can book")} description={t("Select users or groups.")} none={t("Booking delegates only")} kinds={["user", "group"]}
             people={bookers} set={setBookers} readOnly={readOnly} error={fieldError(save.error, "bookers")} />
         )}
-        <Switch label="Send out-of-policy requests to the delegates for approval" description="These are requests from other users or beyond the booking window. If this is off, they are declined." checked={ask}
+        <Switch label={t("Send out-of-policy requests to the delegates for approval")} description={t("These are requests from other users or beyond the booking window. If this is off, they are declined.")} checked={ask}
           disabled={readOnly} onChange={(e) => setAsk(e.currentTarget.checked)} />
         <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
       </Stack>

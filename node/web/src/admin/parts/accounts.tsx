@@ -66,6 +66,8 @@ export function AccountFields(props: {
   withDisplayName?: boolean;
   withAddresses?: string;
   readOnly: boolean;
+  /** Fields that follow the names. */
+  children?: ReactNode;
 }) {
   const domains = useDomains().data ?? [];
   const { form, set, before, error, readOnly } = props;
@@ -89,6 +91,7 @@ export function AccountFields(props: {
         <TextInput label="Full name" value={form.display_name} readOnly={fixed}
           onChange={(e) => set({ ...form, display_name: e.currentTarget.value })} error={fieldError(error, "display_name")} />
       )}
+      {props.children}
       {props.withAddresses && (
         <Textarea label="Additional addresses" description={props.withAddresses} value={form.addresses} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => set({ ...form, addresses: e.currentTarget.value })} error={fieldError(error, "addresses")}
