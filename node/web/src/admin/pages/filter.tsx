@@ -1,8 +1,9 @@
-import { Badge, Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, TextInput, Title } from "@mantine/core";
+import { ActionIcon, Badge, Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, TextInput, Title, VisuallyHidden } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { locale, t } from "../../shared/language";
 import { Conditions, inWords, NEW_CONDITION } from "../../shared/parts/conditions";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -15,24 +16,24 @@ import { useRights } from "../../shared/session";
 type Rule = Schemas["MailRule"];
 
 const DECISIONS = [
-  { value: "take", label: "Accept regardless of spam score" },
-  { value: "junk", label: "Deliver to Junk" },
-  { value: "refuse", label: "Reject (the sender is notified)" },
-  { value: "rate", label: "Adjust the spam score" },
+  { value: "take", label: t("Accept regardless of spam score") },
+  { value: "junk", label: t("Deliver to Junk") },
+  { value: "refuse", label: t("Reject (the sender is notified)") },
+  { value: "rate", label: t("Adjust the spam score") },
 ];
 
-const OF_FILES: Record<string, string> = { take: "Allow the attachment", rate: "Mark the message and adjust the spam score" };
+const OF_FILES: Record<string, string> = { take: t("Allow the attachment"), rate: t("Mark the message and adjust the spam score") };
 const decisions = (forFiles: boolean) => DECISIONS.map((one) => ({ ...one, label: (forFiles && OF_FILES[one.value]) || one.label }));
 
 export function FilterPage() {
   const readOnly = !useRights().full;
   return (
-    <Page title="Spam and antivirus" about="Sender lists and mail flow rules take precedence over the spam score. The spam filter and antivirus settings are further down this page.">
+    <Page title={t("Spam and antivirus")} about={t("Sender lists and mail flow rules take precedence over the spam score. The spam filter and antivirus settings are further down this page.")}>
       <Senders of="all" readOnly={readOnly} load={() => api("get", "/senders")} save={(body) => api("put", "/senders", { body })}
-        text="These lists apply to all users. Each domain and each user also has separate lists." />
+        text={t("These lists apply to all users. Each domain and each user also has separate lists.")} />
       <Rules readOnly={readOnly} />
       <Paper withBorder p="md">
-        <ScriptForm of="all" label="Global Sieve script" readOnly={readOnly} load={() => api("get", "/script")} save={(body) => api("put", "/script", { body })} />
+        <ScriptForm of="all" label={t("Global Sieve script")} readOnly={readOnly} load={() => api("get", "/script")} save={(body) => api("put", "/script", { body })} />
       </Paper>
     </Page>
   );
@@ -49,14 +50,15 @@ function Rules({ readOnly }: { readOnly: boolean }) {
       queries.setQueryData(["mail-rules"], saved);
     },
   });
+  const move = useMove();
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} size="h4">Mail flow rules</Title>
-          {!readOnly && <Button variant="default" onClick={() => setOpened(-1)}>Add a rule</Button>}
+          <Title order={2} size="h4">{t("Mail flow rules")}</Title>
+          {!readOnly && <Button variant="default" onClick={() => setOpened(-1)}>{t("Add a rule")}</Button>}
         </Group>
-        <Text size="sm">Rules apply to external mail, in order. Processing stops at the first rule that accepts, rejects or delivers to Junk. A rule with an attachment condition affects only the matching files and overrides the attachment settings for them. It can also be set to apply to outgoing mail.</Text>
+        <Text size="sm">{t("Rules apply to external mail, in order. Processing stops at the first rule that accepts, rejects or delivers to Junk. A rule with an attachment condition affects only the matching files and overrides the attachment settings for them. It can also be set to apply to outgoing mail.")}</Text>
         <Loaded query={rules}>
           {(found) => {
             const all = found.rules;
@@ -66,14 +68,20 @@ function Rules({ readOnly }: { readOnly: boolean }) {
             };
             return (
               <Stack>
-                {all.length === 0 ? <Empty title="There are no rules" /> : (
-                  <Listing label="Rules" rows={all.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
+                {all.length === 0 ? <Empty title={t("There are no rules")} /> : (
+                  <Listing label={t("Rules")} rows={all.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
                     columns={[
-                      { title: "Rule", cell: ({ rule }) => rule.name },
-                      { title: "Conditions", cell: ({ rule }) => `${rule.sent ? "Outgoing mail: " : ""}${inWords(rule.conditions ?? [], rule.any ?? false)}` },
-                      { title: "Action", cell: ({ rule }) => <Then rule={rule} /> },
+                      { title: t("Rule"), cell: ({ rule }) => rule.name },
+                      { title: t("Conditions"), cell: ({ rule }) => conditionsOf(rule) },
+                      { title: t("Action"), cell: ({ rule }) => <Then rule={rule} /> },
+                      ...(readOnly || all.length < 2 ? [] : [{
+                        title: t("Order"),
+                        cell: ({ at }: { at: number }) => <MoveButtons rules={all} at={at} onMove={(by) => move.isPending || move.mutate({ rules: all, at, by })} />,
+                      }]),
                     ]} />
                 )}
+                <ProblemAlert error={move.error} />
+                <VisuallyHidden aria-live="polite">{move.data}</VisuallyHidden>
                 {opened !== null && (
                   <RuleEditor key={opened} before={all[opened]} readOnly={readOnly} busy={save.isPending} error={save.error} close={() => { save.reset(); setOpened(null); }}
                     save={(rule) => put(opened, rule)} />
@@ -87,9 +95,44 @@ function Rules({ readOnly }: { readOnly: boolean }) {
   );
 }
 
+const moveButtonId = (at: number, by: number) => `move-rule-${at}-${by < 0 ? "up" : "down"}`;
+
+/** Moves a rule by one position and saves the order. The result is the announcement for screen readers. */
+function useMove() {
+  const queries = useQueryClient();
+  return useMutation({
+    mutationFn: async ({ rules, at, by }: { rules: Rule[]; at: number; by: number }) => {
+      const next = [...rules];
+      [next[at], next[at + by]] = [rules[at + by], rules[at]];
+      queries.setQueryData(["mail-rules"], await api("put", "/mail-rules", { body: { rules: next } }));
+      // The focus follows the rule, so that the same key moves it further.
+      document.getElementById(moveButtonId(at + by, by))?.focus();
+      return t("{name} is now rule {position} of {count}.", { name: rules[at].name ?? "", position: at + by + 1, count: rules.length });
+    },
+  });
+}
+
+function MoveButtons({ rules, at, onMove }: { rules: Rule[]; at: number; onMove: (by: number) => void }) {
+  const name = rules[at].name ?? "";
+  const button = (by: number, arrow: string, label: string) => {
+    // A button that is `disabled` would lose the focus when the rule reaches either end.
+    const isAtEnd = !rules[at + by];
+    return (
+      <ActionIcon id={moveButtonId(at, by)} variant="default" aria-label={label} title={label} aria-disabled={isAtEnd} data-disabled={isAtEnd || undefined}
+        onClick={() => isAtEnd || onMove(by)}>{arrow}</ActionIcon>
+    );
+  };
+  return <Group gap={4} wrap="nowrap">{button(-1, "↑", t("Move {name} up", { name }))}{button(1, "↓", t("Move {name} down", { name }))}</Group>;
+}
+
+function conditionsOf(rule: Rule): string {
+  const conditions = inWords(rule.conditions ?? [], rule.any ?? false);
+  return rule.sent ? t("Outgoing mail: {conditions}", { conditions }) : conditions;
+}
+
 function Then({ rule }: { rule: Rule }) {
-  if (rule.disabled) return <Badge variant="light" color="gray">disabled</Badge>;
-  if (rule.decision === "rate") return <>Adjust the spam score by {((rule.points ?? 0) / 10).toFixed(1)}</>;
+  if (rule.disabled) return <Badge variant="light" color="gray">{t("disabled")}</Badge>;
+  if (rule.decision === "rate") return <>{t("Adjust the spam score by {points}", { points: ((rule.points ?? 0) / 10).toLocaleString(locale, { minimumFractionDigits: 1 }) })}</>;
   return <>{decisions((rule.conditions ?? []).some((one) => one.field === "attachment")).find((one) => one.value === rule.decision)?.label}</>;
 }
 
@@ -97,19 +140,19 @@ function RuleEditor(props: { before?: Rule; readOnly: boolean; busy: boolean; er
   const [rule, setRule] = useState<Rule>(props.before ?? { name: "", disabled: false, sent: false, any: false, conditions: [NEW_CONDITION], decision: "junk", points: 30 });
   const forFiles = (rule.conditions ?? []).some((one) => one.field === "attachment");
   return (
-    <Editor title={props.before?.name ?? "Add a rule"} opened onClose={props.close} busy={props.busy} onSave={props.readOnly ? undefined : () => props.save({ ...rule, sent: forFiles && rule.sent })}
-      extra={props.before && !props.readOnly && <Button variant="default" color="red" onClick={() => props.save(null)}>Delete rule</Button>}>
-      <TextInput label="Name" required value={rule.name ?? ""} readOnly={props.readOnly} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
+    <Editor title={props.before?.name ?? t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={props.readOnly ? undefined : () => props.save({ ...rule, sent: forFiles && rule.sent })}
+      extra={props.before && !props.readOnly && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Delete rule")}</Button>}>
+      <TextInput label={t("Name")} required value={rule.name ?? ""} readOnly={props.readOnly} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
       <Conditions administrator conditions={rule.conditions ?? []} any={rule.any ?? false} readOnly={props.readOnly} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />
-      {forFiles && <Switch label="Apply to outgoing mail from your users and devices" description="Sender conditions then refer to your users, and mail is marked instead of being delivered to Junk." checked={rule.sent ?? false}
+      {forFiles && <Switch label={t("Apply to outgoing mail from your users and devices")} description={t("Sender conditions then refer to your users, and mail is marked instead of being delivered to Junk.")} checked={rule.sent ?? false}
         disabled={props.readOnly} onChange={(e) => setRule({ ...rule, sent: e.currentTarget.checked })} />}
-      <Select label="Action" data={decisions(forFiles)} value={rule.decision ?? "take"} allowDeselect={false} readOnly={props.readOnly}
+      <Select label={t("Action")} data={decisions(forFiles)} value={rule.decision ?? "take"} allowDeselect={false} readOnly={props.readOnly}
         onChange={(value) => setRule({ ...rule, decision: (value ?? "take") as Rule["decision"] })} />
       {rule.decision === "rate" && (
-        <NumberInput label="Score adjustment" description="A negative value lowers the spam score. By default, a message with a score of 6 or more is delivered to Junk." min={-100} max={100} decimalScale={1} value={(rule.points ?? 0) / 10} readOnly={props.readOnly}
+        <NumberInput label={t("Score adjustment")} description={t("A negative value lowers the spam score. By default, a message with a score of 6 or more is delivered to Junk.")} min={-100} max={100} decimalScale={1} value={(rule.points ?? 0) / 10} readOnly={props.readOnly}
           onChange={(value) => setRule({ ...rule, points: Math.round(Number(value) * 10) })} />
       )}
-      <Switch label="Enabled" checked={!rule.disabled} disabled={props.readOnly} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
+      <Switch label={t("Enabled")} checked={!rule.disabled} disabled={props.readOnly} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
       <ProblemAlert error={props.error} />
     </Editor>
   );
