@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
+import { t } from "../../shared/language";
 import { useDomains } from "../parts/accounts";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded } from "../../shared/parts/feedback";
@@ -23,16 +24,16 @@ export function DomainsPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ domain?: Domain } | null>(null);
   return (
-    <Page title="Domains" about="The cluster accepts mail for these domains. A username without a domain belongs to the primary domain."
-      actions={rights.full && <Button onClick={() => setOpened({})}>Add a domain</Button>}>
+    <Page title={t("Domains")} about={t("The cluster accepts mail for these domains. A username without a domain belongs to the primary domain.")}
+      actions={rights.full && <Button onClick={() => setOpened({})}>{t("Add a domain")}</Button>}>
       <Loaded query={domains}>
         {(found) => (
-          <Sortable label="Domains" rows={found} rowKey={(domain) => domain.id} onOpen={(domain) => setOpened({ domain })}
+          <Sortable label={t("Domains")} rows={found} rowKey={(domain) => domain.id} onOpen={(domain) => setOpened({ domain })}
             columns={[
-              { title: "Domain", cell: (domain) => domain.name, by: true },
-              { title: "Role", cell: (domain) => (domain.primary ? <Badge variant="light">primary</Badge> : "—") },
-              { title: "Domain aliases", cell: (domain) => domain.aliases.join(", ") || "—", by: true },
-              { title: "Accounts", cell: (domain) => domain.accounts, by: true },
+              { title: t("Domain"), cell: (domain) => domain.name, by: true },
+              { title: t("Role"), cell: (domain) => (domain.primary ? <Badge variant="light">{t("primary")}</Badge> : "—") },
+              { title: t("Domain aliases"), cell: (domain) => domain.aliases.join(", ") || "—", by: true },
+              { title: t("Accounts"), cell: (domain) => domain.accounts, by: true },
             ]} />
         )}
       </Loaded>
@@ -59,33 +60,33 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
     },
   });
   return (
-    <Editor title={before?.name ?? "Add a domain"} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before?.name ?? t("Add a domain")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.primary && (
-        <RemoveButton label="Delete domain" what={before.name} consequence="A domain can be deleted only if it has no accounts." onRemoved={close}
+        <RemoveButton label={t("Delete domain")} what={before.name} consequence={t("A domain can be deleted only if it has no accounts.")} onRemoved={close}
           remove={() => api("delete", "/domains/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <TextInput label="Domain" description={before ? "If you rename the domain, the old name still receives mail." : "For example, example.com"} value={name}
+        <TextInput label={t("Domain")} description={before ? t("If you rename the domain, the old name still receives mail.") : t("For example, example.com")} value={name}
           readOnly={readOnly} required onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")}
           autoCapitalize="none" spellCheck={false} data-autofocus />
-        <Textarea label="Domain aliases" description="One per line" value={aliases} readOnly={readOnly} autosize minRows={2}
+        <Textarea label={t("Domain aliases")} description={t("One per line")} value={aliases} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => setAliases(e.currentTarget.value)} error={fieldError(save.error, "aliases")} autoCapitalize="none" spellCheck={false} />
-        <TextInput label="Description" value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)} />
+        <TextInput label={t("Description")} value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)} />
         <Group>
-          <Checkbox label="Primary domain" checked={primary} disabled={readOnly || before?.primary}
+          <Checkbox label={t("Primary domain")} checked={primary} disabled={readOnly || before?.primary}
             onChange={(e) => setPrimary(e.currentTarget.checked)} />
         </Group>
         {before && <LeaverMail of={{ domain: before.id }} readOnly={readOnly} />}
         {before && (
-          <Senders of={before.id} readOnly={readOnly} text="These lists apply to mail for this domain and take precedence over the global lists."
+          <Senders of={before.id} readOnly={readOnly} text={t("These lists apply to mail for this domain and take precedence over the global lists.")}
             load={() => api("get", "/domains/{id}/senders", { at: { id: before.id } })} save={(body) => api("put", "/domains/{id}/senders", { at: { id: before.id }, body })} />
         )}
         {before && (
-          <ScriptForm of={before.id} label="Sieve script for this domain" readOnly={readOnly} load={() => api("get", "/domains/{id}/script", { at: { id: before.id } })}
+          <ScriptForm of={before.id} label={t("Sieve script for this domain")} readOnly={readOnly} load={() => api("get", "/domains/{id}/script", { at: { id: before.id } })}
             save={(body) => api("put", "/domains/{id}/script", { at: { id: before.id }, body })} />
         )}
-        {before && !readOnly && <MoveOut of={`/domains/${before.id}`} title="Export" text="Download the mail, calendars and contacts of all mailboxes in this domain as one ZIP file. The export is recorded in the audit log." />}
+        {before && !readOnly && <MoveOut of={`/domains/${before.id}`} title={t("Export")} text={t("Download the mail, calendars and contacts of all mailboxes in this domain as one ZIP file. The export is recorded in the audit log.")} />}
       </Stack>
     </Editor>
   );

@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { useDomains } from "../parts/accounts";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
@@ -16,9 +17,9 @@ export function PublicFoldersPage() {
   const [chosen, setChosen] = useState<string | null>(null);
   const domain = chosen ?? domains[0]?.id;
   return (
-    <Page title="Public folders" about="Public folders hold mail, calendars and contacts that belong to a domain. By default, all users of the domain can read a new folder."
+    <Page title={t("Public folders")} about={t("Public folders hold mail, calendars and contacts that belong to a domain. By default, all users of the domain can read a new folder.")}
       actions={domains.length > 1 && (
-        <Select aria-label="Domain" allowDeselect={false} value={domain} onChange={setChosen} data={domains.map((one) => ({ value: one.id, label: one.name }))} />
+        <Select aria-label={t("Domain")} allowDeselect={false} value={domain} onChange={setChosen} data={domains.map((one) => ({ value: one.id, label: one.name }))} />
       )}>
       {domain && <OfDomain key={domain} id={domain} />}
     </Page>
@@ -38,8 +39,8 @@ function OfDomain({ id }: { id: string }) {
         </Stack>
       ) : (
         <>
-          <Empty title="This domain has no public folders">Public folders are stored in a separate mailbox that does not count towards any user's quota.</Empty>
-          {rights.changeAccounts && <Group justify="center"><Button loading={begin.isPending} onClick={() => begin.mutate()}>Enable public folders</Button></Group>}
+          <Empty title={t("This domain has no public folders")}>{t("Public folders are stored in a separate mailbox that does not count towards any user's quota.")}</Empty>
+          {rights.changeAccounts && <Group justify="center"><Button loading={begin.isPending} onClick={() => begin.mutate()}>{t("Enable public folders")}</Button></Group>}
           <ProblemAlert error={begin.error} />
         </>
       )}

@@ -1,6 +1,7 @@
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { AccountFields, AccountsPage, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
 import { fieldError } from "../../shared/parts/feedback";
 import { Editor } from "../../shared/parts/editor";
@@ -13,15 +14,15 @@ type Mailbox = Schemas["SharedMailboxView"];
 export function SharedMailboxesPage() {
   return (
     <AccountsPage<Mailbox>
-      title="Shared mailboxes"
-      about="A team uses a shared mailbox, such as info@, to read and answer mail. Members sign in with their own accounts. Exchange shared mailboxes in a connected directory are added automatically."
+      title={t("Shared mailboxes")}
+      about={t("A team uses a shared mailbox, such as info@, to read and answer mail. Members sign in with their own accounts. Exchange shared mailboxes in a connected directory are added automatically.")}
       kind="shared-mailboxes"
-      add="Add a shared mailbox"
+      add={t("Add a shared mailbox")}
       load={(query) => api("get", "/shared-mailboxes", { query })}
       columns={[
-        { title: "Name", cell: (one) => one.display_name || one.name, by: "display_name" },
-        { title: "Address", cell: (one) => one.mail, by: "mail" },
-        { title: "Members", cell: (one) => [...one.members, ...one.members_of_directory].map((member) => member.name).join(", ") || "None" },
+        { title: t("Name"), cell: (one) => one.display_name || one.name, by: "display_name" },
+        { title: t("Address"), cell: (one) => one.mail, by: "mail" },
+        { title: t("Members"), cell: (one) => [...one.members, ...one.members_of_directory].map((member) => member.name).join(", ") || t("None") },
       ]}
       editor={(opened, close) => (opened.id ? <ExistingUser id={opened.id} close={close} tab="sharing" /> : <NewMailbox close={close} />)}
     />
@@ -33,10 +34,10 @@ function NewMailbox({ close }: { close: () => void }) {
   const [members, setMembers] = useState<Chosen[]>([]);
   const save = useChange(() => api("post", "/shared-mailboxes", { body: { ...accountInput(account), members: members.map((one) => one.id) } }), close);
   return (
-    <Editor title="Add a shared mailbox" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
-      <AccountFields form={account} set={setAccount} error={save.error} readOnly={false} nameLabel="Name" nameHelp="This is the part of the email address before the @."
-        withAddresses="One per line: a name in the same domain, or a full address." />
-      <People title="Members" add="Add a member" description="These users and groups can read and answer the mail." none="No members" kinds={["user", "group"]}
+    <Editor title={t("Add a shared mailbox")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}>
+      <AccountFields form={account} set={setAccount} error={save.error} readOnly={false} nameLabel={t("Name")} nameHelp={t("This is the part of the email address before the @.")}
+        withAddresses={t("One per line: a name in the same domain, or a full address.")} />
+      <People title={t("Members")} add={t("Add a member")} description={t("These users and groups can read and answer the mail.")} none={t("No members")} kinds={["user", "group"]}
         people={members} set={setMembers} readOnly={false} error={fieldError(save.error, "members")} />
       <PublishedSwitch form={account} set={setAccount} readOnly={false} />
     </Editor>

@@ -3,6 +3,7 @@ import { Link } from "@tanstack/react-router";
 
 import type { Schemas } from "../../shared/api/client";
 import { when } from "../../shared/format";
+import { said, t } from "../../shared/language";
 
 /** Addresses that nobody has, with what is known of them. */
 export function DeadTargets({ targets }: { targets: Schemas["DeadTarget"][] }) {
@@ -11,7 +12,7 @@ export function DeadTargets({ targets }: { targets: Schemas["DeadTarget"][] }) {
     <Alert color="yellow" variant="light" role="note">
       {targets.map(({ address, why, removed }) => (
         <Text key={address} size="sm" className="wrap">
-          {address}: {why}.{removed && <> Deleted {when(removed)}; see <Anchor component={Link} to="/kept" inherit underline="always">Retained mailboxes</Anchor>.</>}
+          {address}: {said(why)}.{removed && <> {t("Deleted {time}; see", { time: when(removed) })} <Anchor component={Link} to="/kept" inherit underline="always">{t("Retained mailboxes")}</Anchor>.</>}
         </Text>
       ))}
     </Alert>
