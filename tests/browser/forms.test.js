@@ -1,0 +1,208 @@
+// The forms of the admin console: settings, addresses of groups and rooms, aliases and the order of mail flow rules.
+import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { createInterface } from "node:readline";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+
+const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
+
+let browser, tab, page, dialog;
+before(async () => {
+  browser = await launch();
+  tab = await open(browser, URL);
+  page = tab.page;
+  dialog = page.getByRole("dialog");
+  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
+  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+});
+after(async () => {
+  try { await finish(tab); } finally { await browser?.close(); }
+});
+
+async function api(method, path, data) {
+  const answer = await tab.context.request[method](`${URL}/api/v1/${path}`, { data, headers: { "x-posthouse-request": "1" } });
+  assert.ok(answer.ok(), await answer.text());
+  return answer.json();
+}
+
+const stored = async (name) => (await api("get", "settings")).find((one) => one.name === name).value;
+const focused = (locator) => locator.and(page.locator(":focus")).waitFor();
+
+/** Sends a message and returns the first reply that rejects it, or else the last reply. */
+async function send(to, from = "sender@remote.example") {
+  const [host, port] = need("POSTHOUSE_SMTP").split(":");
+  const socket = connect(Number(port), host);
+  const commands = ["HELO remote.example", `MAIL FROM:<${from}>`, `RCPT TO:<${to}>`, "DATA", `From: ${from}\r\nSubject: Offer\r\n\r\nHello.\r\n.`];
+  try {
+    for await (const reply of createInterface({ input: socket })) {
+      if (commands.length === 0 || !/^[23]/.test(reply)) return reply;
+      socket.write(`${commands.shift()}\r\n`);
+    }
+    return assert.fail("the server closed the connection");
+  } finally {
+    socket.destroy();
+  }
+}
+
+async function save(form) {
+  await form.getByRole("button", { name: "Save", exact: true }).click();
+  await form.getByText("Saved", { exact: true }).waitFor();
+}
+
+async function saveDialog(button = "Save") {
+  await dialog.getByRole("button", { name: button, exact: true }).click();
+  await dialog.waitFor({ state: "hidden" });
+}
+
+async function assertUsable(name) {
+  await assertAccessible(page);
+  await shot(page, name);
+  await page.setViewportSize(PHONE);
+  await page.waitForFunction(() => !document.querySelector("main table"));
+  await assertFits(page);
+  await shot(page, `${name}-phone`);
+  await page.setViewportSize(DESK);
+}
+
+test("a scanner is allowed to relay: a list is edited in rows, and a wrong entry is marked", async () => {
+  assert.match(await send("partner@remote.example", "scanner@example.test"), /^5/);
+  await page.goto(`${URL}/admin/sending#smtp.sending_networks`);
+  const form = page.getByRole("form", { name: "Sending limits and relaying" });
+  const rows = form.getByRole("textbox", { name: "Relay for trusted networks" });
+  await focused(rows);
+  await loaded(page);
+  assert.ok(await rows.evaluate((field) => field.getBoundingClientRect().bottom < innerHeight), "the field is scrolled into view");
+  await page.keyboard.type("127.0.0.1\n192.0.2\n\n");
+  await form.getByRole("alert").getByText(/^"192.0.2" is not a network such as/).waitFor();
+  assert.deepEqual(await rows.evaluateAll((all) => all.map((row) => row.ariaInvalid)), [null, "true", null]);
+  assert.equal(await stored("smtp.sending_networks"), "");
+  await assertUsable("forms-list");
+  await rows.nth(1).fill("192.0.2.0/24");
+  await save(form);
+  assert.equal(await stored("smtp.sending_networks"), "127.0.0.1, 192.0.2.0/24");
+  assert.match(await send("partner@remote.example", "scanner@example.test"), /^250/);
+  await form.getByRole("button", { name: "Remove 127.0.0.1" }).click();
+  await save(form);
+  assert.match(await send("partner@remote.example", "scanner@example.test"), /^5/);
+});
+
+test("several settings are discarded, saved and reset together", async () => {
+  await go(page, "Passwords");
+  const form = page.getByRole("form", { name: "Mail clients" });
+  const values = async () => [await stored("auth.scram"), await stored("auth.scram_plus")];
+  const change = async () => {
+    await form.getByRole("combobox", { name: "Offer SCRAM" }).selectOption("Never");
+    await form.getByText("Offer SCRAM with channel binding").click();
+    await form.getByText("2 unsaved changes").waitFor();
+  };
+  await change();
+  const declined = page.waitForEvent("dialog").then((question) => question.dismiss());
+  await page.getByRole("link", { name: "Kerberos", exact: true }).click();
+  await declined;
+  await form.getByRole("button", { name: "Discard" }).click();
+  assert.equal(await form.getByRole("combobox").inputValue(), "auto");
+  assert.deepEqual(await values(), ["auto", false]);
+  await change();
+  await save(form);
+  assert.deepEqual(await values(), ["never", true]);
+  await assertUsable("forms-passwords");
+
+  await go(page, "All settings");
+  await page.getByLabel("Only settings that differ from the default").check();
+  await page.getByRole("main").getByRole("searchbox").fill("scram");
+  assert.equal(await page.locator(".setting").count(), 2);
+  await assertUsable("forms-all-settings");
+  await form.getByRole("button", { name: "Reset to default" }).last().click();
+  await form.getByRole("button", { name: "Reset to default" }).click();
+  await form.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Nothing matches").waitFor();
+  assert.deepEqual(await values(), ["auto", false]);
+});
+
+test("a new group and a new room receive mail at the prefilled address", async () => {
+  for (const [title, add, person, name, address] of [
+    ["Groups", "Add a group", "Add a member", "Sales", "sales@example.test"],
+    ["Rooms and equipment", "Add a room or equipment", "Add a booking delegate", "pine", "pine@example.test"],
+  ]) {
+    assert.match(await send(address), /^550/);
+    await go(page, title);
+    await page.getByRole("button", { name: add }).click();
+    await dialog.getByRole("textbox", { name: "Name", exact: true }).fill(name);
+    await dialog.locator(`input[value="${address}"]`).and(dialog.getByLabel("Email address")).waitFor();
+    await dialog.getByLabel(person).fill("anna");
+    await page.getByRole("option", { name: /anna/i }).first().click();
+    await assertUsable(`forms-${name.toLowerCase()}`);
+    await saveDialog();
+    assert.match(await send(address), /^250/);
+  }
+});
+
+test("the address of a group is derived from any name, and can be changed or left out", async () => {
+  await go(page, "Groups");
+  await page.getByRole("button", { name: "Add a group" }).click();
+  const email = dialog.getByLabel("Email address");
+  await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("Büro Café (2)");
+  assert.equal(await email.inputValue(), "buero-cafe-2@example.test");
+  await email.fill("anna@example.test");
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await dialog.getByRole("alert").getByText(/anna/).first().waitFor();
+  await email.fill("");
+  await saveDialog();
+  assert.deepEqual((await api("get", "groups?search=caf")).items.map((group) => group.addresses), [[]]);
+
+  await page.getByRole("button", { name: "sales", exact: true }).click();
+  assert.equal(await email.inputValue(), "sales@example.test");
+  await email.fill("vertrieb@example.test");
+  await dialog.getByLabel("Additional addresses").fill("sales");
+  await saveDialog();
+  await page.getByRole("cell", { name: "vertrieb@example.test" }).waitFor();
+  for (const address of ["vertrieb@example.test", "sales@example.test"]) assert.match(await send(address), /^250/);
+});
+
+test("a mistyped alias target is flagged before it is saved", async () => {
+  const targetsOf = async (name) => (await api("get", `aliases?search=${name}`)).items.map((alias) => alias.targets);
+  const begin = async (name, targets) => {
+    await page.getByRole("button", { name: "Add an alias" }).click();
+    await dialog.getByRole("textbox", { name: "Alias", exact: true }).fill(name);
+    await dialog.getByLabel("Delivers to").fill(targets);
+    await dialog.getByRole("button", { name: "Save" }).click();
+  };
+  await go(page, "Aliases");
+  await begin("orders", "anan\nbob\npartner@remote.example");
+  assert.equal(await dialog.getByRole("alert").innerText(), "anan@example.test does not receive mail. Check the spelling.");
+  assert.deepEqual(await targetsOf("orders"), []);
+  await assertUsable("forms-alias");
+  await dialog.getByLabel("Delivers to").fill("anna");
+  await saveDialog();
+  assert.match(await send("orders@example.test"), /^250/);
+  await begin("trainee", "starts.monday");
+  await saveDialog("Save anyway");
+  assert.deepEqual(await targetsOf("trainee"), [["starts.monday"]]);
+});
+
+test("rules are reordered with the keyboard, and a block entry with a wildcard takes effect", async () => {
+  // Mail from a private address is filtered only if that address is a gateway.
+  await api("put", "settings/smtp.trusted_networks", { value: "127.0.0.1" });
+  const rule = (name, decision, text) => ({ name, decision, conditions: [{ field: "subject", how: "contains", text }] });
+  await api("put", "mail-rules", { rules: [rule("Lottery", "junk", "lottery"), rule("No offers", "refuse", "offer"), rule("Offers", "take", "offer")] });
+  assert.match(await send("anna@example.test"), /^5/);
+  await go(page, "Spam and antivirus");
+  const up = page.getByRole("button", { name: "Move Offers up" });
+  await up.focus();
+  for (const position of [2, 1]) {
+    await page.keyboard.press("Enter");
+    await page.getByText(`Offers is now rule ${position} of 3.`).waitFor({ state: "attached" });
+    await focused(up);
+  }
+  assert.ok(await up.isDisabled());
+  assert.deepEqual((await api("get", "mail-rules")).rules.map((one) => one.name), ["Offers", "Lottery", "No offers"]);
+  assert.match(await send("anna@example.test"), /^250/);
+  await assertUsable("forms-filter");
+
+  await page.getByLabel("Blocked senders").fill("*@remote.example");
+  await save(page);
+  assert.match(await send("anna@example.test"), /^5/);
+  assert.match(await send("anna@example.test", "sender@other.example"), /^250/);
+});
