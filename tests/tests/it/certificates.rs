@@ -89,6 +89,28 @@ fn all_nodes_verify_against_one_trust_anchor() -> Result<()> {
     wait(TIMEOUT, || verify_all_nodes(&cluster, &custom, "mail.example.test"))?;
     run_ok(&cluster, 1, &["certificate", "show"])?;
 
+    // One node creates a signing request, and the other installs the certificate, here in DER.
+    let [csr, issued] = ["request.csr", "issued.cer"].map(|name| folder.path().join(name));
+    let (csr, issued) = (csr.to_str().context("path")?, issued.to_str().context("path")?);
+    let create = ["certificate", "request", "create", "signed.example.test"];
+    let request = run_ok(&cluster, 1, &create)?;
+    let shown = wait(TIMEOUT, || run_ok(&cluster, 2, &["certificate", "request", "show"]))?;
+    ensure!(shown == request, "the nodes show different requests");
+    std::fs::write(csr, request)?;
+    let sign = ["x509", "-req", "-copy_extensions", "copy", "-days", "9", "-outform", "DER"];
+    let files = ["-in", csr, "-CA", certificate, "-CAkey", key, "-out", issued];
+    openssl(&[sign, files].concat())?;
+    run_ok(&cluster, 2, &["certificate", "request", "complete", issued])?;
+    wait(TIMEOUT, || verify_all_nodes(&cluster, &custom, "signed.example.test"))?;
+
+    // Standard input is empty, which is the password of this PFX file.
+    let pfx = folder.path().join("given.pfx");
+    let pfx = pfx.to_str().context("path")?;
+    let export = ["pkcs12", "-export", "-legacy", "-passout", "pass:", "-in", certificate];
+    openssl(&[&export[..], &["-inkey", key, "-out", pfx]].concat())?;
+    run_ok(&cluster, 1, &["certificate", "import", pfx, "--password-stdin"])?;
+    wait(TIMEOUT, || verify_all_nodes(&cluster, &custom, "mail.example.test"))?;
+
     run_ok(&cluster, 2, &["certificate", "reset"])?;
     wait(TIMEOUT, || verify_all_nodes(&cluster, &ca_path, "mail.example.test"))?;
     for number in 1..=2 {

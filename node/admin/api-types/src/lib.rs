@@ -140,7 +140,10 @@ pub use sources::{
 pub use status::{ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem};
 pub use templates::{Template, TemplateView};
 pub use time_ranges::{AllTimes, TimesInput, TimesView};
-pub use tls::{HandshakeFailureView, OrdersView, TlsInput, TlsView};
+pub use tls::{
+    HandshakeFailureView, OrdersView, Pkcs12Input, PresentedCertificate, SignedCertificateInput,
+    SigningRequestInput, SigningRequestView, TlsInput, TlsKeyType, TlsView,
+};
 pub use token::LocalToken;
 pub use updates::{
     FetchInput, InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundInput,

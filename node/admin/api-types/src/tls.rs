@@ -35,6 +35,10 @@ pub struct TlsView {
     pub handshake_failures: Vec<HandshakeFailureView>,
     /// The ACME status.
     pub orders: OrdersView,
+    /// The certificate that the responding node presents, including one from the internal CA.
+    pub presented: Option<PresentedCertificate>,
+    /// The pending certificate signing request, if there is one.
+    pub request: Option<SigningRequestView>,
 }
 
 /// A failed TLS handshake.
@@ -82,4 +86,79 @@ pub struct TlsInput {
     /// The unencrypted private key of the second certificate, in PEM format.
     #[schema(value_type = Option<String>)]
     pub second_key: Option<Zeroizing<String>>,
+}
+
+/// The certificate that one node presents.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct PresentedCertificate {
+    /// The host name of the node.
+    pub node: String,
+    /// The names that the certificate covers.
+    pub names: Vec<String>,
+    /// The expiry time, in milliseconds since the Unix epoch.
+    pub ends: u64,
+}
+
+/// A PFX (PKCS #12) file with a certificate for all nodes.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Pkcs12Input {
+    /// The file, encoded in Base64. It may have up to 256 KiB and must contain one private key.
+    #[schema(value_type = String)]
+    pub file: Zeroizing<String>,
+    /// The password of the file; empty if it has none.
+    #[schema(value_type = String)]
+    pub password: Zeroizing<String>,
+}
+
+/// The type of a new private key. `ecdsa` uses the curve P-256.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum TlsKeyType {
+    #[default]
+    Rsa2048,
+    Rsa4096,
+    Ecdsa,
+}
+
+/// The contents of a new certificate signing request (CSR).
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct SigningRequestInput {
+    /// The host names, which may be wildcards. The first is also the common name.
+    pub names: Vec<String>,
+    /// The key type; `rsa2048` if omitted.
+    #[serde(default)]
+    pub key_type: TlsKeyType,
+    /// The name of the organisation, if the CA requires it.
+    #[serde(default)]
+    pub organization: String,
+    /// The city of the organisation.
+    #[serde(default)]
+    pub locality: String,
+    /// The state or province of the organisation.
+    #[serde(default)]
+    pub state: String,
+    /// The two-letter country code of the organisation.
+    #[serde(default)]
+    pub country: String,
+}
+
+/// A pending certificate signing request (CSR).
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct SigningRequestView {
+    /// The requested host names.
+    pub names: Vec<String>,
+    /// The type of the private key.
+    pub key_type: TlsKeyType,
+    /// The creation time, in milliseconds since the Unix epoch.
+    pub created: u64,
+    /// The request to submit to the CA, in PEM format.
+    pub pem: String,
+}
+
+/// The certificate that a CA issued for the pending request.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct SignedCertificateInput {
+    /// The certificate and its intermediate certificates in any order, or a PKCS #7 bundle, in PEM
+    /// format.
+    pub certificate: String,
 }

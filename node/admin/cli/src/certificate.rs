@@ -3,12 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use base64::{Engine, engine::general_purpose::STANDARD};
 use clap::Subcommand;
 use hyper::Method;
-use posthouse_api_types::{TlsInput, TlsView};
+use posthouse_api_types::{
+    Pkcs12Input, SignedCertificateInput, SigningRequestInput, SigningRequestView, TlsInput,
+    TlsKeyType, TlsView,
+};
 use serde_json::Value;
 
-use super::CliSession;
+use super::{CliSession, client::ApiResponse, relay};
 
 #[derive(Debug, Subcommand)]
 pub enum CertificateCommand {
@@ -33,6 +37,17 @@ To obtain and renew certificates automatically (ACME):
         #[arg(long, num_args = 2, value_names = ["CERTIFICATE", "KEY"])]
         second: Option<Vec<PathBuf>>,
     },
+    /// Install a certificate from a PFX (PKCS #12) file on all nodes.
+    Import {
+        /// The file, which must contain the private key.
+        file: PathBuf,
+        /// Read the password of the file from standard input instead of prompting for it.
+        #[arg(long)]
+        password_stdin: bool,
+    },
+    /// Obtain a certificate with a certificate signing request (CSR).
+    #[command(subcommand)]
+    Request(RequestCommand),
     /// Revert to certificates issued by the built-in CA.
     Reset,
     /// Print the certificate of the built-in CA, for clients to trust.
@@ -41,9 +56,54 @@ To obtain and renew certificates automatically (ACME):
     Authority,
 }
 
+#[derive(Debug, Subcommand)]
+pub enum RequestCommand {
+    /// Create a private key on the server and print the request to submit to a CA.
+    #[command(
+        after_help = "Example:\n  posthouse certificate request create mail.example.com > mail.csr"
+    )]
+    Create {
+        /// The host names. The first is also the common name.
+        #[arg(required = true)]
+        names: Vec<String>,
+        /// The type of the private key.
+        #[arg(long, default_value = "rsa2048", value_parser = ["rsa2048", "rsa4096", "ecdsa"])]
+        key_type: String,
+        /// The name of the organisation, if the CA requires it.
+        #[arg(long)]
+        organization: Option<String>,
+        /// The city of the organisation.
+        #[arg(long)]
+        locality: Option<String>,
+        /// The state or province of the organisation.
+        #[arg(long)]
+        state: Option<String>,
+        /// The two-letter country code of the organisation.
+        #[arg(long)]
+        country: Option<String>,
+    },
+    /// Print the pending request.
+    Show,
+    /// Install the certificate that the CA issued for the pending request on all nodes.
+    Complete {
+        /// The certificate and its intermediate certificates, in PEM, DER or PKCS #7 format.
+        #[arg(required = true)]
+        files: Vec<PathBuf>,
+    },
+    /// Delete the pending request and its private key.
+    Delete,
+}
+
 pub(super) async fn certificate(session: &CliSession, command: CertificateCommand) -> Result<()> {
     match command {
-        CertificateCommand::Show => session.print_object(&session.get("tls").await?),
+        CertificateCommand::Show => {
+            let mut view = session.get("tls").await?;
+            // `certificate request show` prints the request itself.
+            if let (false, Some(Value::Object(pending))) = (session.json, view.get_mut("request")) {
+                pending.remove("pem");
+            }
+            session.print_object(&view)
+        }
         CertificateCommand::Set { certificate, key, second } => {
             let mut input = TlsInput {
                 certificate: read_file(&certificate)?,
@@ -55,19 +115,16 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
                 input.second_certificate = Some(read_file(certificate)?);
                 input.second_key = Some(read_file(key)?.into());
             }
-            let response = session.put_as::<TlsView>("tls", &input).await?;
-            let warning = match response.missing.as_slice() {
-                [] => String::new(),
-                names => format!(
-                    " It does not cover {}, so clients that use these names show a warning.",
-                    names.join(", ")
-                ),
-            };
-            session.print_success(
-                &format!("All nodes will use the certificate within seconds.{warning}"),
-                &response.json,
-            )
+            print_installed(session, &session.put_as::<TlsView>("tls", &input).await?)
         }
+        CertificateCommand::Import { file, password_stdin } => {
+            let input = Pkcs12Input {
+                file: STANDARD.encode(read_bytes(&file)?).into(),
+                password: relay::password(&file.display().to_string(), password_stdin)?.into(),
+            };
+            print_installed(session, &session.put_as::<TlsView>("tls/pkcs12", &input).await?)
+        }
+        CertificateCommand::Request(command) => request(session, command).await,
         CertificateCommand::Reset => {
             session.delete("tls").await?;
             session.print_success(
@@ -81,6 +138,68 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
             Ok(())
         }
     }
+}
+
+async fn request(session: &CliSession, command: RequestCommand) -> Result<()> {
+    match command {
+        RequestCommand::Create { names, key_type, organization, locality, state, country } => {
+            let input = SigningRequestInput {
+                names,
+                key_type: serde_json::from_value::<TlsKeyType>(Value::String(key_type))?,
+                organization: organization.unwrap_or_default(),
+                locality: locality.unwrap_or_default(),
+                state: state.unwrap_or_default(),
+                country: country.unwrap_or_default(),
+            };
+            let response = session.post_as::<SigningRequestView>("tls/request", &input).await?;
+            session.print_success(response.pem.trim_end(), &response.json)
+        }
+        RequestCommand::Show => {
+            let response = session.get_as::<TlsView>("tls").await?;
+            let pending = response.request.as_ref().context("no request is pending")?;
+            session.print_success(pending.pem.trim_end(), &response.json["request"])
+        }
+        RequestCommand::Complete { files } => {
+            let pems = files.iter().map(|file| read_as_pem(file));
+            let certificate = pems.collect::<Result<Vec<_>>>()?.join("\n");
+            let input = SignedCertificateInput { certificate };
+            let response = session.put_as::<TlsView>("tls/request/certificate", &input).await?;
+            print_installed(session, &response)
+        }
+        RequestCommand::Delete => {
+            session.delete("tls/request").await?;
+            session.print_success("The request and its private key were deleted.", &Value::Null)
+        }
+    }
+}
+
+fn print_installed(session: &CliSession, response: &ApiResponse<TlsView>) -> Result<()> {
+    let warning = match response.missing.as_slice() {
+        [] => String::new(),
+        names => format!(
+            " It does not cover {}, so clients that use these names show a warning.",
+            names.join(", ")
+        ),
+    };
+    session.print_success(
+        &format!("All nodes will use the certificate within seconds.{warning}"),
+        &response.json,
+    )
+}
+
+/// Reads a certificate or a PKCS #7 bundle, and converts it to PEM if it is in DER.
+fn read_as_pem(path: &Path) -> Result<String> {
+    let bytes = read_bytes(path)?;
+    let text = String::from_utf8_lossy(&bytes);
+    if text.contains("-----BEGIN ") {
+        return Ok(text.trim_start_matches('\u{feff}').to_owned());
+    }
+    let encoded = STANDARD.encode(&bytes);
+    Ok(format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n"))
+}
+
+fn read_bytes(path: &Path) -> Result<Vec<u8>> {
+    std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
 fn read_file(path: &Path) -> Result<String> {

@@ -1,7 +1,12 @@
 //! The TLS certificate that all nodes present to clients.
 
+mod ber;
+mod chain;
 mod expiry;
+mod import;
 mod names;
+mod pkcs12;
+mod request;
 mod stored;
 
 use std::sync::Arc;
@@ -13,7 +18,9 @@ use axum::{
     response::IntoResponse,
 };
 use posthouse_api_macros::operation;
-use posthouse_api_types::{HandshakeFailureView, OrdersView, StatusProblem, TlsInput, TlsView};
+use posthouse_api_types::{
+    HandshakeFailureView, OrdersView, PresentedCertificate, StatusProblem, TlsInput, TlsView,
+};
 use posthouse_auth::{CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_directory::{NodeInfo, key, parse_hosts};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -89,6 +96,19 @@ async fn remove_tls(
     view(&context).map(Json)
 }
 
+/// Installs a chain and its key for all nodes. Errors refer to the request field `field`.
+async fn install(
+    context: &HttpContext,
+    caller: &Caller,
+    chain: String,
+    key: Zeroizing<String>,
+    field: &str,
+) -> Result<(), Problem> {
+    let now = (context.env.clock.now().0 / 1000) as i64;
+    let stored = validate_key_pair(chain, key, [field, field], now)?.to_bytes();
+    Ok(context.auth.put_secret(caller.actor.clone(), SERVER_CERTIFICATE_SECRET, &stored).await?)
+}
+
 /// Checks that a certificate has not expired and matches its key.
 fn validate_key_pair(
     certificate: String,
@@ -155,6 +175,12 @@ fn view(context: &HttpContext) -> Result<TlsView, Problem> {
         handshake_failures.map(|failure| handshake_failure_view(failure, now)).collect();
     let orders = orders_view(context);
     let warning = expiry_warning(context).map(|expiry| expiry.message);
+    let request = request::pending(context);
+    let presented = context.tls.certificate_info().map(|found| PresentedCertificate {
+        node: context.host.clone(),
+        names: found.names,
+        ends: u64::try_from(found.validity.1).unwrap_or_default() * 1000,
+    });
     let read = |pair: &KeyPair| {
         CertificateInfo::from_pem(pair.certificate.as_bytes())
             .map_err(|error| Problem::internal(&error.to_string()))
@@ -175,6 +201,8 @@ fn view(context: &HttpContext) -> Result<TlsView, Problem> {
             kinds,
             handshake_failures,
             orders,
+            presented,
+            request,
         });
     }
     let ca = secret(context, INTERNAL_CA_SECRET).as_ref().map(read).transpose()?;
@@ -190,6 +218,8 @@ fn view(context: &HttpContext) -> Result<TlsView, Problem> {
         kinds,
         handshake_failures,
         orders,
+        presented,
+        request,
     })
 }
 

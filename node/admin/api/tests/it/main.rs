@@ -5,6 +5,7 @@ mod access;
 mod admin_networks;
 mod administration;
 mod calendars;
+mod certificates;
 mod cluster;
 mod connections;
 mod devices;
