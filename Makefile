@@ -23,7 +23,7 @@ test-packages: packages
 
 web: node/web/dist/index.html ## Build the front end
 
-node/web/dist/index.html: $(shell find node/web/src node/web/public node/web/*.html node/web/package-lock.json node/web/vite.config.* docs/reference/sign-in-errors.md -type f 2>/dev/null)
+node/web/dist/index.html: $(shell find node/web/src node/web/public node/web/*.html node/web/package-lock.json node/web/vite.config.* docs/SUMMARY.md docs/guide docs/reference docs/webmail -type f 2>/dev/null)
 	@echo "Building the front end"
 	cd node/web && $(NPM) ci --no-audit --no-fund && $(NPM) run build
 

@@ -10,8 +10,8 @@ use std::{
 };
 
 const WEB_DIR: &str = "web";
-/// The page of the guide that the web UI displays.
-const GUIDE: &str = "../docs/reference/sign-in-errors.md";
+/// The manual, which is built into the admin console.
+const DOCS_DIR: &str = "../docs";
 /// The oldest Node.js version that can build the web UI. It must match `node/web/package.json`.
 const MIN_NODE_VERSION: (u32, u32) = (20, 19);
 
@@ -26,7 +26,7 @@ fn main() -> Result<()> {
     }
     // Watch the whole directory, because a build in the checkout writes its output there.
     println!("cargo::rerun-if-changed={WEB_DIR}");
-    println!("cargo::rerun-if-changed={GUIDE}");
+    println!("cargo::rerun-if-changed={DOCS_DIR}");
     let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let pages = out.join("pages");
     let outcome = match build_web_ui(&out.join("source"), &pages) {
@@ -65,9 +65,7 @@ fn build_web_ui(source: &Path, pages: &Path) -> Result<()> {
     let _ = fs::remove_dir_all(source);
     let web = source.join("node/web");
     copy_sources(Path::new(WEB_DIR), &web)?;
-    let guide = source.join("docs/reference");
-    fs::create_dir_all(&guide)?;
-    fs::copy(GUIDE, guide.join(Path::new(GUIDE).file_name().unwrap_or_default()))?;
+    copy_sources(Path::new(DOCS_DIR), &source.join("docs"))?;
     let npm = |args: &[&str]| run(Command::new("npm").args(args).current_dir(&web));
     npm(&["ci", "--include=dev", "--no-audit", "--no-fund"])?;
     npm(&["run", "build"])?;

@@ -81,6 +81,15 @@ fn console_forms_change_settings_addresses_and_rule_order() -> Result<()> {
 }
 
 #[test]
+fn admin_console_has_search_help_and_german_texts() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("nav.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "navigation, search, help and language")
+}
+
+#[test]
 fn web_ui_manages_inbound_and_outbound_mail() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
