@@ -13,6 +13,9 @@ const files = readdirSync(SOURCE, { recursive: true }).sort();
 const read = (file) => readFileSync(join(SOURCE, file), "utf8");
 const places = (text) => [...new Set(text.match(/\{\w+\}/g))].sort().join();
 
+/** Webmail does not load the files under `admin/`. */
+const isAdmin = (file) => file.startsWith("admin/");
+
 const texts = new Map();
 const complaints = [];
 for (const file of files.filter((file) => /\.tsx?$/.test(file) && !file.endsWith("language.ts"))) {
@@ -23,6 +26,7 @@ for (const file of files.filter((file) => /\.tsx?$/.test(file) && !file.endsWith
 }
 
 const languages = new Map();
+const sharedKeys = new Set();
 for (const file of files.filter((file) => /languages\/.*\.json$/.test(file))) {
   const code = /languages\/([\w-]+)/.exec(file)[1];
   const words = languages.get(code) ?? languages.set(code, new Map()).get(code);
@@ -32,6 +36,7 @@ for (const file of files.filter((file) => /languages\/.*\.json$/.test(file))) {
     if (places(key) !== places(other ?? "")) complaints.push(`${file}: "${key}" has other {places}`);
     if (!texts.has(key) && !file.endsWith(SERVER) && WHOLE.includes(code)) complaints.push(`${file}: "${key}" is not used`);
     words.set(key, other);
+    if (!isAdmin(file)) sharedKeys.add(`${code} ${key}`);
   }
 }
 
@@ -41,6 +46,11 @@ if (asked) {
   console.log(JSON.stringify(Object.fromEntries(lacking(asked).map((text) => [text, text.split("|")[0]])), null, 2));
 } else {
   for (const code of WHOLE) complaints.push(...lacking(code).map((text) => `${texts.get(text)}: "${text}" is not in ${code}`));
+  // The files are sorted, so `texts` names a file outside `admin/` if any such file uses the text.
+  for (const [text, file] of texts) {
+    const misplaced = WHOLE.filter((code) => !isAdmin(file) && languages.get(code)?.has(text) && !sharedKeys.has(`${code} ${text}`));
+    complaints.push(...misplaced.map((code) => `${file}: "${text}" must be in shared/languages/${code}, because webmail does not load admin/languages`));
+  }
   for (const code of languages.keys()) console.log(`${code}: ${texts.size - lacking(code).length} of ${texts.size} texts`);
   for (const complaint of complaints) console.error(complaint);
   process.exitCode = complaints.length > 0 ? 1 : 0;

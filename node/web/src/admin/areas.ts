@@ -1,5 +1,6 @@
 // The areas of the menu and their tabs. Settings name the tab that they stand on (settings/homes.ts).
 
+import { t } from "../shared/language";
 import { useRights } from "../shared/session";
 
 export interface Tab {
@@ -17,59 +18,59 @@ export interface Area {
 }
 
 export const AREAS: Area[] = [
-  { label: "Dashboard", tabs: [{ to: "/", label: "Dashboard" }] },
-  { label: "Accounts", tabs: [
-    { to: "/users", label: "Users", needs: "seeAccounts", below: ["/import", "/templates"] },
-    { to: "/groups", label: "Groups", needs: "seeAccounts" },
-    { to: "/aliases", label: "Aliases", needs: "seeAccounts" },
-    { to: "/contacts", label: "Contacts", needs: "seeAccounts" },
-    { to: "/resources", label: "Rooms and equipment", needs: "seeAccounts" },
-    { to: "/shared-mailboxes", label: "Shared mailboxes", needs: "seeAccounts" },
-    { to: "/public-folders", label: "Public folders", needs: "seeAccounts" },
-    { to: "/kept", label: "Retained mailboxes", needs: "seeAccounts" },
-    { to: "/address-book", label: "Global address list", needs: "read" },
-    { to: "/moving", label: "Migration", needs: "full" },
+  { label: t("Dashboard"), tabs: [{ to: "/", label: t("Dashboard") }] },
+  { label: t("Accounts"), tabs: [
+    { to: "/users", label: t("Users"), needs: "seeAccounts", below: ["/import", "/templates"] },
+    { to: "/groups", label: t("Groups"), needs: "seeAccounts" },
+    { to: "/aliases", label: t("Aliases"), needs: "seeAccounts" },
+    { to: "/contacts", label: t("Contacts"), needs: "seeAccounts" },
+    { to: "/resources", label: t("Rooms and equipment"), needs: "seeAccounts" },
+    { to: "/shared-mailboxes", label: t("Shared mailboxes"), needs: "seeAccounts" },
+    { to: "/public-folders", label: t("Public folders"), needs: "seeAccounts" },
+    { to: "/kept", label: t("Retained mailboxes"), needs: "seeAccounts" },
+    { to: "/address-book", label: t("Global address list"), needs: "read" },
+    { to: "/moving", label: t("Migration"), needs: "full" },
   ] },
-  { label: "Mail flow", tabs: [
-    { to: "/domains", label: "Domains", needs: "seeAccounts" },
-    { to: "/records", label: "DNS records", needs: "seeAccounts" },
-    { to: "/messages", label: "Message tracking", needs: "read" },
-    { to: "/check", label: "Address lookup", needs: "seeAccounts" },
-    { to: "/queue", label: "Queue", needs: "read" },
-    { to: "/filter", label: "Spam and antivirus", needs: "read" },
-    { to: "/sending", label: "Outbound mail", needs: "full" },
-    { to: "/limits", label: "Limits", needs: "read" },
-    { to: "/keeping", label: "Retention", needs: "seeAccounts" },
-    { to: "/figures", label: "Statistics", needs: "read" },
+  { label: t("Mail flow"), tabs: [
+    { to: "/domains", label: t("Domains"), needs: "seeAccounts" },
+    { to: "/records", label: t("DNS records"), needs: "seeAccounts" },
+    { to: "/messages", label: t("Message tracking"), needs: "read" },
+    { to: "/check", label: t("Address lookup"), needs: "seeAccounts" },
+    { to: "/queue", label: t("Queue"), needs: "read" },
+    { to: "/filter", label: t("Spam and antivirus"), needs: "read" },
+    { to: "/sending", label: t("Outbound mail"), needs: "full" },
+    { to: "/limits", label: t("Limits"), needs: "read" },
+    { to: "/keeping", label: t("Retention"), needs: "seeAccounts" },
+    { to: "/figures", label: t("Statistics"), needs: "read" },
   ] },
-  { label: "Archive", tabs: [
-    { to: "/archive", label: "Archive search", needs: "searchArchive" },
-    { to: "/archive-rules", label: "Rules and legal holds", needs: "read" },
-    { to: "/archive-volumes", label: "Volumes", needs: "read" },
+  { label: t("Archive|area"), tabs: [
+    { to: "/archive", label: t("Archive search"), needs: "searchArchive" },
+    { to: "/archive-rules", label: t("Rules and legal holds"), needs: "read" },
+    { to: "/archive-volumes", label: t("Volumes"), needs: "read" },
   ] },
-  { label: "Webmail", tabs: [
-    { to: "/appearance", label: "Appearance", needs: "seeAccounts" },
-    { to: "/sessions", label: "Sessions and images", needs: "read" },
+  { label: t("Webmail"), tabs: [
+    { to: "/appearance", label: t("Appearance"), needs: "seeAccounts" },
+    { to: "/sessions", label: t("Sessions and images"), needs: "read" },
   ] },
-  { label: "Authentication", tabs: [
-    { to: "/sources", label: "Directories", needs: "read" },
-    { to: "/membership", label: "Active Directory join", needs: "read" },
-    { to: "/kerberos", label: "Kerberos", needs: "read" },
-    { to: "/passwords", label: "Passwords", needs: "read" },
-    { to: "/client-certificates", label: "Client certificates", needs: "read" },
-    { to: "/service-accounts", label: "Service accounts", needs: "read" },
-    { to: "/access", label: "Access rules", needs: "read" },
-    { to: "/failures", label: "Failed sign-ins", needs: "read", below: ["/causes"] },
+  { label: t("Authentication"), tabs: [
+    { to: "/sources", label: t("Directories"), needs: "read" },
+    { to: "/membership", label: t("Active Directory join"), needs: "read" },
+    { to: "/kerberos", label: t("Kerberos"), needs: "read" },
+    { to: "/passwords", label: t("Passwords"), needs: "read" },
+    { to: "/client-certificates", label: t("Client certificates"), needs: "read" },
+    { to: "/service-accounts", label: t("Service accounts"), needs: "read" },
+    { to: "/access", label: t("Access rules"), needs: "read" },
+    { to: "/failures", label: t("Failed sign-ins"), needs: "read", below: ["/causes"] },
   ] },
-  { label: "System", tabs: [
-    { to: "/cluster", label: "Cluster", needs: "read" },
-    { to: "/updates", label: "Updates", needs: "read" },
-    { to: "/backup", label: "Backup", needs: "read" },
-    { to: "/certificate", label: "TLS certificate", needs: "read" },
-    { to: "/networks", label: "Networks and schedules", needs: "read" },
-    { to: "/log", label: "Log", needs: "read" },
-    { to: "/audit", label: "Audit log", needs: "read" },
-    { to: "/settings", label: "All settings", needs: "read" },
+  { label: t("System"), tabs: [
+    { to: "/cluster", label: t("Cluster"), needs: "read" },
+    { to: "/updates", label: t("Updates"), needs: "read" },
+    { to: "/backup", label: t("Backup"), needs: "read" },
+    { to: "/certificate", label: t("TLS certificate"), needs: "read" },
+    { to: "/networks", label: t("Networks and schedules"), needs: "read" },
+    { to: "/log", label: t("Log"), needs: "read" },
+    { to: "/audit", label: t("Audit log"), needs: "read" },
+    { to: "/settings", label: t("All settings"), needs: "read" },
   ] },
 ];
 

@@ -10,7 +10,7 @@ import { createRoot } from "react-dom/client";
 
 import { Problem } from "../shared/api/client";
 import { contrast, nonce, themeOf } from "../shared/appearance";
-import { router } from "./routes";
+import { loadLanguage } from "./language";
 
 /** A session that ended on the server has ended here too: the shell then asks to sign on. */
 function ended(error: unknown) {
@@ -28,12 +28,19 @@ const queries: QueryClient = new QueryClient({
   },
 });
 
-createRoot(document.getElementById("root")!).render(
-  <StrictMode>
-    <MantineProvider theme={themeOf()} cssVariablesResolver={contrast} defaultColorScheme="auto" getStyleNonce={() => nonce}>
-      <QueryClientProvider client={queries}>
-        <RouterProvider router={router} />
-      </QueryClientProvider>
-    </MantineProvider>
-  </StrictMode>,
-);
+async function begin() {
+  await loadLanguage();
+  // The pages call `t` at module level, so they are imported after the language has been chosen.
+  const { router } = await import("./routes");
+  createRoot(document.getElementById("root")!).render(
+    <StrictMode>
+      <MantineProvider theme={themeOf()} cssVariablesResolver={contrast} defaultColorScheme="auto" getStyleNonce={() => nonce}>
+        <QueryClientProvider client={queries}>
+          <RouterProvider router={router} />
+        </QueryClientProvider>
+      </MantineProvider>
+    </StrictMode>,
+  );
+}
+
+void begin();

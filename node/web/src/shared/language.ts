@@ -1,6 +1,6 @@
 // Texts are written in English where they are used; a language is a file, or a folder of files, that has them as keys.
 
-type Words = Record<string, string | Partial<Record<Intl.LDMLPluralRule, string>>>;
+export type Words = Record<string, string | Partial<Record<Intl.LDMLPluralRule, string>>>;
 
 const FILES = import.meta.glob<Words>("./languages/**/*.json", { import: "default" });
 const RIGHT_TO_LEFT = ["ar", "fa", "he", "ur"];
@@ -17,13 +17,13 @@ export let locale = navigator.language;
 
 let words: Words = {};
 
-/** Takes the first of the wishes that there are texts for. Called once, before anything is drawn or loaded later: the first screen has no `t` at the top of a module. */
-export async function chooseLanguage(wishes: readonly (string | undefined)[], formats?: string) {
+/** Takes the first of the wishes that there are texts for. Called once, before anything is drawn or loaded later: the first screen has no `t` at the top of a module. `extra` has the files of texts that only the caller shows. */
+export async function chooseLanguage(wishes: readonly (string | undefined)[], formats?: string, extra: typeof FILES = {}) {
   const base = (tag: string) => tag.toLowerCase().split("-")[0];
   const tags = wishes.filter((tag): tag is string => !!tag);
   const chosen = tags.map((tag) => LANGUAGES.find((code) => code === tag) ?? base(tag)).find((code) => LANGUAGES.includes(code)) ?? "en";
   try {
-    const files = Object.entries(FILES).filter(([path]) => codeOf(path) === chosen);
+    const files = Object.entries({ ...FILES, ...extra }).filter(([path]) => codeOf(path) === chosen);
     words = Object.assign({}, ...(await Promise.all(files.map(([, load]) => load()))));
     language = chosen;
   } catch {

@@ -2,6 +2,7 @@ import { Anchor } from "@mantine/core";
 import { Link, useNavigate } from "@tanstack/react-router";
 
 import { AccountPage as Account } from "../../shared/account/account";
+import { t } from "../../shared/language";
 import { useSessionChange } from "../../shared/session";
 
 export function AccountPage() {
@@ -9,6 +10,6 @@ export function AccountPage() {
   const navigate = useNavigate();
   return (
     <Account signedOff={() => { change(null); return navigate({ to: "/sign-on" }); }}
-      about={<><Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor> · <Anchor component={Link} to="/sharing">Sharing and delegates</Anchor></>} />
+      about={<><Anchor component={Link} to="/sorting">{t("Mail rules and out of office")}</Anchor> · <Anchor component={Link} to="/sharing">{t("Sharing and delegates")}</Anchor></>} />
   );
 }

@@ -7,12 +7,14 @@ import { useEffect, useRef } from "react";
 import { useActivity } from "../../shared/activity";
 import { api, request } from "../../shared/api/client";
 import type { SetupState } from "../../shared/api/setup";
+import { t } from "../../shared/language";
 import { useSession, useSessionChange } from "../../shared/session";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Footer } from "../../shared/parts/footer";
 import { removeWorker } from "../../shared/worker";
 import { type Area, isAt, useAreas } from "../areas";
 import { SettingsHere } from "../settings/here";
+import { LanguageMenu } from "./language-menu";
 import { ReadOnlyBanner } from "./read-only";
 
 export function Brand() {
@@ -39,7 +41,7 @@ export function Shell() {
   if (session.isError && (setup.data || setup.isError)) {
     return <Center h="100vh"><div><ProblemAlert error={session.error} /></div></Center>;
   }
-  return <Center h="100vh" role="status" aria-label="Loading"><Loader /></Center>;
+  return <Center h="100vh" role="status" aria-label={t("Loading")}><Loader /></Center>;
 }
 
 function Frame() {
@@ -56,22 +58,22 @@ function Frame() {
       navbar={{ width: 190, breakpoint: "sm", collapsed: { mobile: !opened } }}
       padding="md"
     >
-      <a className="skip" href="#main">Skip to main content</a>
+      <a className="skip" href="#main">{t("Skip to main content")}</a>
       <AppShell.Header px="md">
         <Group h="100%" justify="space-between" wrap="nowrap">
           <Group gap="sm" wrap="nowrap">
-            <Burger opened={opened} onClick={toggle} hiddenFrom="sm" size="sm" aria-label="Menu" aria-expanded={opened} />
+            <Burger opened={opened} onClick={toggle} hiddenFrom="sm" size="sm" aria-label={t("Menu")} aria-expanded={opened} />
             <Brand />
           </Group>
           <Me />
         </Group>
       </AppShell.Header>
-      <AppShell.Navbar p="xs" aria-label="Main menu">
+      <AppShell.Navbar p="xs" aria-label={t("Main menu")}>
         {areas.map((one) => (
           <NavLink key={one.label} component={Link} to={one.tabs[0].to} label={one.label} active={one === area} aria-current={one === area ? "page" : undefined} onClick={close} />
         ))}
         <Divider my="xs" />
-        <NavLink href="/mail" label="Open webmail" />
+        <NavLink href="/mail" label={t("Open webmail")} />
       </AppShell.Navbar>
       <AppShell.Main id="main" tabIndex={-1}>
         {area && area.tabs.length > 1 && <Tabs area={area} here={here} />}
@@ -113,15 +115,17 @@ function Me() {
   return (
     <Menu position="bottom-end">
       <Menu.Target>
-        <UnstyledButton px="sm" py={6} aria-label="Your account">
+        <UnstyledButton px="sm" py={6} aria-label={t("Your account")}>
           <Text fw={600} size="sm" truncate maw={200}>{session?.display_name || session?.name}</Text>
         </UnstyledButton>
       </Menu.Target>
       <Menu.Dropdown>
         <Menu.Label>{session?.mail}</Menu.Label>
-        <Menu.Item component={Link} to="/account">Your account</Menu.Item>
-        <Menu.Item component={Link} to="/sorting">Mail rules and out of office</Menu.Item>
-        <Menu.Item onClick={signOff}>Sign out</Menu.Item>
+        <Menu.Item component={Link} to="/account">{t("Your account")}</Menu.Item>
+        <Menu.Item component={Link} to="/sorting">{t("Mail rules and out of office")}</Menu.Item>
+        {session?.id && <><Menu.Divider /><LanguageMenu userId={session.id} /></>}
+        <Menu.Divider />
+        <Menu.Item onClick={signOff}>{t("Sign out")}</Menu.Item>
       </Menu.Dropdown>
     </Menu>
   );
