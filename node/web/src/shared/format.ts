@@ -1,16 +1,16 @@
-import { locale } from "./language";
+import { locale, t } from "./language";
 
 /** Bytes as people read them. */
 export function bytes(count: number | null | undefined): string {
   if (count === null || count === undefined) return "—";
-  const units = ["bytes", "KB", "MB", "GB", "TB"];
+  const units = [t("bytes|size"), "KB", "MB", "GB", "TB"];
   let value = count;
   let unit = 0;
   while (value >= 1024 && unit < units.length - 1) {
     value /= 1024;
     unit += 1;
   }
-  return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`;
+  return `${unit === 0 ? value : value.toLocaleString(locale, { minimumFractionDigits: 1, maximumFractionDigits: 1, useGrouping: false })} ${units[unit]}`;
 }
 
 /** A moment in the language and zone of the browser. */

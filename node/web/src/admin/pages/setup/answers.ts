@@ -1,6 +1,7 @@
 import type { Schemas } from "../../../shared/api/client";
 import type { SetupAnswers, SetupCheck, SetupDirectory, SetupDirectoryJoin, SetupJoin, SetupState } from "../../../shared/api/setup";
 import { lines } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { type DirectoryForm, directoryInput, newDirectory } from "../../parts/directory";
 import type { Place } from "../../parts/place";
 import { passwordProblem } from "../../../shared/parts/password";
@@ -103,43 +104,43 @@ const LINK = /^(\[[0-9a-f:.]+\]|[a-z0-9.-]+):[1-9][0-9]{0,4}$/i;
 /** What is missing in each step, in words. */
 export const missing = {
   restore(answers: Answers): string {
-    if (answers.place) return answers.point === null ? "Click “Find restore points” first." : "";
-    if (!answers.backup) return "Select the backup file.";
-    return answers.passphrase === "" ? "Enter the backup passphrase." : "";
+    if (answers.place) return answers.point === null ? t("Click “Find restore points” first.") : "";
+    if (!answers.backup) return t("Select the backup file.");
+    return answers.passphrase === "" ? t("Enter the backup passphrase.") : "";
   },
   join(answers: Answers): string {
-    if (answers.code.trim() === "") return "Enter the invite code.";
-    if (answers.known?.code !== answers.code.trim()) return "The invite code has not been verified. Check the message below the code.";
-    if (!NAME.test(answers.host.trim())) return "The host name must be fully qualified, such as mail.example.com.";
+    if (answers.code.trim() === "") return t("Enter the invite code.");
+    if (answers.known?.code !== answers.code.trim()) return t("The invite code has not been verified. Check the message below the code.");
+    if (!NAME.test(answers.host.trim())) return t("The host name must be fully qualified, such as mail.example.com.");
     const wrong = lines(answers.links).find((link) => !LINK.test(link));
-    return wrong ? `“${wrong}” is not an address with a port, such as 10.1.0.2:4041.` : "";
+    return wrong ? t("“{address}” is not an address with a port, such as 10.1.0.2:4041.", { address: wrong }) : "";
   },
   names(answers: Answers): string {
-    if (!NAME.test(answers.mail_domain.trim())) return "The mail domain must be a valid domain name, such as example.com.";
-    if (!NAME.test(answers.host.trim())) return "The host name must be fully qualified, such as mail.example.com.";
+    if (!NAME.test(answers.mail_domain.trim())) return t("The mail domain must be a valid domain name, such as example.com.");
+    if (!NAME.test(answers.host.trim())) return t("The host name must be fully qualified, such as mail.example.com.");
     return "";
   },
   checks(answers: Answers): string {
-    if (!answers.checks) return "Wait until the checks have finished.";
-    if (answers.checks.some((check) => check.result === "failed")) return "Fix the problems that the failed checks report, then click “Check again”.";
+    if (!answers.checks) return t("Wait until the checks have finished.");
+    if (answers.checks.some((check) => check.result === "failed")) return t("Fix the problems that the failed checks report, then click “Check again”.");
     return "";
   },
   administrator(answers: Answers): string {
-    if (!/^[a-z0-9._-]+$/i.test(answers.name.trim())) return "The username may contain only letters, digits, dots, hyphens and underscores.";
+    if (!/^[a-z0-9._-]+$/i.test(answers.name.trim())) return t("The username may contain only letters, digits, dots, hyphens and underscores.");
     const problem = passwordProblem(answers.password, answers.name);
-    if (problem) return `The password does not meet the requirements: ${problem.toLowerCase()}.`;
-    if (answers.password !== answers.again) return "The passwords do not match.";
+    if (problem) return t("The password does not meet the requirements: {problem}.", { problem: problem.charAt(0).toLowerCase() + problem.slice(1) });
+    if (answers.password !== answers.again) return t("The passwords do not match.");
     return "";
   },
   directory(answers: Answers): string {
     if (answers.directoryBy === "none") return "";
     if (answers.directoryBy === "join") {
       const { user, password, found } = answers.membership;
-      if (!answers.directory.directory_domain.trim() || !user.trim() || !password) return "Enter the Active Directory domain, the administrator and the password.";
-      return found === JSON.stringify(toMembership(answers)) ? "" : "Test the connection before you continue.";
+      if (!answers.directory.directory_domain.trim() || !user.trim() || !password) return t("Enter the Active Directory domain, the administrator and the password.");
+      return found === JSON.stringify(toMembership(answers)) ? "" : t("Test the connection before you continue.");
     }
     const { directory_domain, bind_name, bind_password } = answers.directory;
-    if (!directory_domain.trim() || !bind_name.trim() || !bind_password) return "Enter the directory’s domain, the bind account and the bind password.";
+    if (!directory_domain.trim() || !bind_name.trim() || !bind_password) return t("Enter the directory’s domain, the bind account and the bind password.");
     return "";
   },
 };

@@ -4,6 +4,7 @@ import { type FormEvent, useState } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupCode, SetupState } from "../../../shared/api/setup";
+import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 
 /** Asks for the code that only the console shows: who has it stands in front of the machine. */
@@ -21,13 +22,13 @@ export function CodeStep({ state, onOpened }: { state: SetupState; onOpened: () 
   return (
     <form onSubmit={submit}>
       <Stack>
-        <Title order={1} size="h2">Set up this node</Title>
-        <Text>This node is not configured yet. Enter the one-time code shown on its console. Only one browser can run the setup wizard.</Text>
-        <TextInput label="Setup code" value={code} onChange={(e) => setCode(e.currentTarget.value)} autoFocus required withAsterisk={false}
+        <Title order={1} size="h2">{t("Set up this node")}</Title>
+        <Text>{t("This node is not configured yet. Enter the one-time code shown on its console. Only one browser can run the setup wizard.")}</Text>
+        <TextInput label={t("Setup code")} value={code} onChange={(e) => setCode(e.currentTarget.value)} autoFocus required withAsterisk={false}
           autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} classNames={{ input: "code" }} />
-        {Boolean(state.wait_seconds) && <Text size="sm" c="dimmed">An incorrect code was entered. You can try again in {state.wait_seconds} seconds.</Text>}
+        {Boolean(state.wait_seconds) && <Text size="sm" c="dimmed">{t("An incorrect code was entered. You can try again in {n} seconds.", { n: state.wait_seconds ?? 0 })}</Text>}
         <ProblemAlert error={open.error} />
-        <div><Button type="submit" loading={open.isPending}>Start setup</Button></div>
+        <div><Button type="submit" loading={open.isPending}>{t("Start setup")}</Button></div>
       </Stack>
     </form>
   );

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupDirectory, SetupLook, SetupLookRequest, SetupPreview } from "../../../shared/api/setup";
+import { t } from "../../../shared/language";
 import { DirectoryFields, type DirectoryForm, directoryInput } from "../../parts/directory";
 import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
 import { Preview } from "../../parts/preview";
@@ -14,12 +15,12 @@ export function DirectoryStep(props: StepProps) {
   const { answers, set } = props;
   return (
     <>
-      <Text>Users, groups and contacts can be synchronised automatically from your organisation’s directory. Users then sign in with their existing credentials.</Text>
-      <Radio.Group value={answers.directoryBy} onChange={(by) => set({ ...answers, directoryBy: by as Answers["directoryBy"] })} aria-label="Directory">
+      <Text>{t("Users, groups and contacts can be synchronised automatically from your organisation’s directory. Users then sign in with their existing credentials.")}</Text>
+      <Radio.Group value={answers.directoryBy} onChange={(by) => set({ ...answers, directoryBy: by as Answers["directoryBy"] })} aria-label={t("Directory")}>
         <Stack>
-          <Radio value="none" label="No directory (you can add one later)" />
-          <Radio value="join" label="Join Active Directory now" description="Requires a domain administrator’s name and password once. Users of domain-joined computers then get single sign-on." />
-          <Radio value="read" label="Synchronise accounts only" description="For Active Directory, Open Directory or another LDAP directory. Requires an account with read access. Kerberos sign-in also requires a keytab." />
+          <Radio value="none" label={t("No directory (you can add one later)")} />
+          <Radio value="join" label={t("Join Active Directory now")} description={t("Requires a domain administrator’s name and password once. Users of domain-joined computers then get single sign-on.")} />
+          <Radio value="read" label={t("Synchronise accounts only")} description={t("For Active Directory, Open Directory or another LDAP directory. Requires an account with read access. Kerberos sign-in also requires a keytab.")} />
         </Stack>
       </Radio.Group>
       {answers.directoryBy === "join" && <Join {...props} />}
@@ -46,42 +47,42 @@ function Join({ answers, set, error: refused }: StepProps) {
   const plain = { autoCapitalize: "none", spellCheck: false, autoComplete: "off" } as const;
   return (
     <>
-      <TextInput label="Active Directory domain" description="The DNS name, such as ad.example.com" required {...plain} value={directory.directory_domain}
+      <TextInput label={t("Active Directory domain")} description={t("The DNS name, such as ad.example.com")} required {...plain} value={directory.directory_domain}
         onChange={(e) => place({ directory_domain: e.currentTarget.value })} error={fieldError(error, "directory.domain")} />
-      <TextInput label="Administrator" description="Any user who is allowed to create computer accounts" required {...plain} value={membership.user}
+      <TextInput label={t("Administrator")} description={t("Any user who is allowed to create computer accounts")} required {...plain} value={membership.user}
         onChange={(e) => by({ user: e.currentTarget.value })} error={fieldError(error, "directory.join.user")} />
-      <PasswordInput label="Password" description="Used once and not stored" required autoComplete="off" value={membership.password}
+      <PasswordInput label={t("Password")} description={t("Used once and not stored")} required autoComplete="off" value={membership.password}
         onChange={(e) => by({ password: e.currentTarget.value })} error={fieldError(error, "directory.join.password")} />
-      <div><Anchor component="button" type="button" size="sm" onClick={() => setMore(!more)} aria-expanded={more}>Advanced options</Anchor></div>
+      <div><Anchor component="button" type="button" size="sm" onClick={() => setMore(!more)} aria-expanded={more}>{t("Advanced options")}</Anchor></div>
       <Collapse expanded={more}>
         <Stack>
-          <Textarea label="Domain controllers" description="One per line. Leave empty to discover them through DNS." autosize minRows={1} {...plain} value={directory.controllers}
+          <Textarea label={t("Domain controllers")} description={t("One per line. Leave empty to discover them through DNS.")} autosize minRows={1} {...plain} value={directory.controllers}
             onChange={(e) => place({ controllers: e.currentTarget.value })} />
-          <Select label="Connection security" allowDeselect={false} value={directory.tls}
-            data={[{ value: "ldaps", label: "LDAPS (port 636)" }, { value: "start_tls", label: "StartTLS (port 389)" }]}
+          <Select label={t("Connection security")} allowDeselect={false} value={directory.tls}
+            data={[{ value: "ldaps", label: t("LDAPS (port 636)") }, { value: "start_tls", label: t("StartTLS (port 389)") }]}
             onChange={(tls) => place({ tls: (tls ?? "ldaps") as DirectoryForm["tls"] })} />
-          <Textarea label="Additional host names" description="Names that clients use in addition to this node’s host name, one per line" autosize minRows={1} {...plain} value={membership.names}
+          <Textarea label={t("Additional host names")} description={t("Names that clients use in addition to this node’s host name, one per line")} autosize minRows={1} {...plain} value={membership.names}
             onChange={(e) => by({ names: e.currentTarget.value })} error={fieldError(error, "directory.join.names")} />
-          <TextInput label="Computer account name" placeholder="POSTHOUSE" {...plain} value={membership.computer} onChange={(e) => by({ computer: e.currentTarget.value })}
+          <TextInput label={t("Computer account name")} placeholder="POSTHOUSE" {...plain} value={membership.computer} onChange={(e) => by({ computer: e.currentTarget.value })}
             error={fieldError(error, "directory.join.computer")} />
-          <Switch label="Take over an existing computer account with this name" checked={membership.replace} onChange={(e) => by({ replace: e.currentTarget.checked })} />
-          <TextInput label="Container" description="For example, OU=Servers. Leave empty to use the default container." {...plain} value={membership.ou} onChange={(e) => by({ ou: e.currentTarget.value })}
+          <Switch label={t("Take over an existing computer account with this name")} checked={membership.replace} onChange={(e) => by({ replace: e.currentTarget.checked })} />
+          <TextInput label={t("Container")} description={t("For example, OU=Servers. Leave empty to use the default container.")} {...plain} value={membership.ou} onChange={(e) => by({ ou: e.currentTarget.value })}
             error={fieldError(error, "directory.join.ou")} />
         </Stack>
       </Collapse>
       {certificate && (
-        <Alert color="yellow" variant="light" title="The domain controller’s certificate was not issued by a trusted CA">
+        <Alert color="yellow" variant="light" title={t("The domain controller’s certificate was not issued by a trusted CA")}>
           <Stack gap="xs">
-            <Text size="sm" className="wrap">Issued to {certificate.subject} by {certificate.issuer}. Compare this fingerprint with the one on the domain controller. The password has not been sent.</Text>
+            <Text size="sm" className="wrap">{t("Issued to {subject} by {issuer}. Compare this fingerprint with the one on the domain controller. The password has not been sent.", { subject: certificate.subject, issuer: certificate.issuer })}</Text>
             <Code block className="pre">{certificate.fingerprint}</Code>
-            <Checkbox label="The fingerprints match: trust this certificate" checked={membership.trust === certificate.fingerprint}
+            <Checkbox label={t("The fingerprints match: trust this certificate")} checked={membership.trust === certificate.fingerprint}
               onChange={(e) => by({ trust: e.currentTarget.checked ? certificate.fingerprint : "" })} />
           </Stack>
         </Alert>
       )}
-      <Group><Button variant="default" onClick={() => look.mutate()} loading={look.isPending}>Test connection</Button></Group>
+      <Group><Button variant="default" onClick={() => look.mutate()} loading={look.isPending}>{t("Test connection")}</Button></Group>
       <ProblemAlert error={look.error} />
-      {ready && <Alert color="green" variant="light" role="status" title="Ready to join">The node joins the Active Directory domain in the last step of the setup.</Alert>}
+      {ready && <Alert color="green" variant="light" role="status" title={t("Ready to join")}>{t("The node joins the Active Directory domain in the last step of the setup.")}</Alert>}
     </>
   );
 }
@@ -97,13 +98,13 @@ function Read({ answers, set, error }: StepProps) {
         error={test.error ?? error} />
       {answers.directory.kind !== "active_directory" && (
         <>
-          <TextInput label="Kerberos realm administrator" description="Used to create the service keys for Kerberos sign-in" autoCapitalize="none" spellCheck={false} autoComplete="off"
+          <TextInput label={t("Kerberos realm administrator")} description={t("Used to create the service keys for Kerberos sign-in")} autoCapitalize="none" spellCheck={false} autoComplete="off"
             value={answers.membership.user} onChange={(e) => by({ user: e.currentTarget.value })} error={fieldError(error, "directory.join.user")} />
-          <PasswordInput label="Realm administrator’s password" description="Used once and not stored. Leave empty to upload a keytab later." autoComplete="off"
+          <PasswordInput label={t("Realm administrator’s password")} description={t("Used once and not stored. Leave empty to upload a keytab later.")} autoComplete="off"
             value={answers.membership.password} onChange={(e) => by({ password: e.currentTarget.value })} />
         </>
       )}
-      <Group><Button variant="default" onClick={() => test.mutate()} loading={test.isPending}>Test and preview</Button></Group>
+      <Group><Button variant="default" onClick={() => test.mutate()} loading={test.isPending}>{t("Test and preview")}</Button></Group>
       <ProblemAlert error={test.error} />
       {test.data && <Preview preview={test.data} />}
     </>

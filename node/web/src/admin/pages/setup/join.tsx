@@ -6,7 +6,9 @@ import { useEffect } from "react";
 import { request } from "../../../shared/api/client";
 import type { SetupCode, SetupJoinCode } from "../../../shared/api/setup";
 import { lines } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { fieldError } from "../../../shared/parts/feedback";
+import { WithElements } from "../../parts/with-elements";
 import { withHost } from "./answers";
 import type { StepProps } from "./wizard";
 
@@ -29,17 +31,20 @@ export function JoinStep({ answers, set, error }: StepProps) {
   const right = answers.known?.code === typed && typed !== "";
   return (
     <>
-      <Text>To create a code, click “Invite a node” under System › Cluster on an existing node, or run <code>posthouse cluster invite</code> there. Each code can be used once.</Text>
-      <Textarea label="Invite code" value={answers.code} required autosize minRows={2} onChange={(e) => set({ ...answers, code: e.currentTarget.value })}
-        error={(code === typed && check.error?.message) || fieldError(error, "join")} description={right ? undefined : "Case and spaces are ignored."}
+      <Text>
+        <WithElements elements={{ command: <code>posthouse cluster invite</code> }}
+          text={t("To create a code, click “Invite a node” under System › Cluster on an existing node, or run {command} there. Each code can be used once.")} />
+      </Text>
+      <Textarea label={t("Invite code")} value={answers.code} required autosize minRows={2} onChange={(e) => set({ ...answers, code: e.currentTarget.value })}
+        error={(code === typed && check.error?.message) || fieldError(error, "join")} description={right ? undefined : t("Case and spaces are ignored.")}
         autoCapitalize="characters" autoComplete="off" spellCheck={false} classNames={{ input: "code" }} />
-      {right && <Text size="sm" c="green" role="status">The code is complete. This node will connect to {answers.known?.addresses.join(", ")}.</Text>}
-      <TextInput label="Host name of this node" description="The fully qualified name that mail clients and browsers connect to, such as mail2.example.com"
+      {right && <Text size="sm" c="green" role="status">{t("The code is complete. This node will connect to {addresses}.", { addresses: answers.known?.addresses.join(", ") ?? "" })}</Text>}
+      <TextInput label={t("Host name of this node")} description={t("The fully qualified name that mail clients and browsers connect to, such as mail2.example.com")}
         value={answers.host} required onChange={(e) => set(withHost(answers, e.currentTarget.value))}
         error={fieldError(error, "host")} autoCapitalize="none" spellCheck={false} />
-      <TextInput label="Site" description="The location of this node. Nodes in the same site hold replicas of each other’s mailboxes." placeholder="Same as the contacted node"
+      <TextInput label={t("Site")} description={t("The location of this node. Nodes in the same site hold replicas of each other’s mailboxes.")} placeholder={t("Same as the contacted node")}
         value={answers.site} maxLength={64} onChange={(e) => set({ ...answers, site: e.currentTarget.value })} error={fieldError(error, "site")} />
-      <Textarea label="Addresses of this node" description="The addresses that other nodes connect to, one per line, including the port. Leave empty to detect them automatically." placeholder="10.1.0.2:4041"
+      <Textarea label={t("Addresses of this node")} description={t("The addresses that other nodes connect to, one per line, including the port. Leave empty to detect them automatically.")} placeholder="10.1.0.2:4041"
         value={answers.links} autosize minRows={1} onChange={(e) => set({ ...answers, links: e.currentTarget.value })} error={fieldError(error, "links[0]")}
         autoCapitalize="none" spellCheck={false} />
     </>
@@ -48,15 +53,15 @@ export function JoinStep({ answers, set, error }: StepProps) {
 
 export function JoinSummaryStep({ answers }: StepProps) {
   const rows: [string, string][] = [
-    ["Cluster addresses", answers.known?.addresses.join(", ") ?? ""],
-    ["Host name", answers.host.trim()],
-    ["Site", answers.site.trim() || "Same as the contacted node"],
-    ["Node addresses", lines(answers.links).join(", ") || "Detected automatically"],
+    [t("Cluster addresses"), answers.known?.addresses.join(", ") ?? ""],
+    [t("Host name"), answers.host.trim()],
+    [t("Site"), answers.site.trim() || t("Same as the contacted node")],
+    [t("Node addresses"), lines(answers.links).join(", ") || t("Detected automatically")],
   ];
   return (
     <>
-      <Text>Nothing has been saved or sent yet. Click “Join now” to send the code to the cluster and add this node to it.</Text>
-      <Table aria-label="Summary">
+      <Text>{t("Nothing has been saved or sent yet. Click “Join now” to send the code to the cluster and add this node to it.")}</Text>
+      <Table aria-label={t("Summary")}>
         <Table.Tbody>
           {rows.map(([label, value]) => (
             <Table.Tr key={label}><Table.Th w="40%">{label}</Table.Th><Table.Td className="wrap">{value}</Table.Td></Table.Tr>

@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 
 import { request } from "../../../shared/api/client";
 import type { SetupState } from "../../../shared/api/setup";
+import { said, t } from "../../../shared/language";
 
 /** What the node is doing while the answers are applied. */
 export function Doing() {
@@ -14,7 +15,7 @@ export function Doing() {
   return (
     <Group role="status">
       <Loader size="sm" />
-      <Text>{state.data?.progress || "Setting up"} …</Text>
+      <Text>{said(state.data?.progress ?? "") || t("Setting up")} …</Text>
     </Group>
   );
 }

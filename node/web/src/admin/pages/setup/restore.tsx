@@ -4,6 +4,7 @@ import { useMutation } from "@tanstack/react-query";
 import { Problem, request, type Schemas } from "../../../shared/api/client";
 import type { SetupDone, SetupFetching, SetupRestore, SetupRestored } from "../../../shared/api/setup";
 import { bytes, when } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { NEW_PLACE, PlaceFields } from "../../parts/place";
 import type { Answers } from "./answers";
@@ -15,7 +16,10 @@ const PART = 1 << 20;
 const TRIES = 60;
 const PAUSE = 2000;
 
-const shown = (point: Schemas["RestorePoint"]) => `${when(point.at)}: ${point.mailboxes} mailboxes, ${bytes(point.bytes)}${point.complete ? "" : ", incomplete"}`;
+function shown(point: Schemas["RestorePoint"]): string {
+  const values = { time: when(point.at), n: point.mailboxes, size: bytes(point.bytes) };
+  return point.complete ? t("{time}: {n} mailboxes, {size}", values) : t("{time}: {n} mailboxes, {size}, incomplete", values);
+}
 
 /** The file or the place, and what opens it. Nothing is changed before "Restore now". */
 export function RestoreStep({ answers, set }: StepProps) {
@@ -29,19 +33,19 @@ export function RestoreStep({ answers, set }: StepProps) {
   const find = () => look.mutate(undefined, { onSuccess: ({ items }) => set({ ...answers, points: items, point: items[0]?.id ?? null }) });
   return (
     <>
-      <Text>This node becomes the first node of the restored cluster and takes the host name of the node that made the backup. All nodes of the original cluster must be permanently shut down.</Text>
-      <Radio.Group label="Restore from" value={place ? "place" : "file"} onChange={(kind) => change({ place: kind === "place" ? NEW_PLACE : null })}>
-        <Group mt={4}><Radio value="file" label="Backup file" /><Radio value="place" label="Backup destination" /></Group>
+      <Text>{t("This node becomes the first node of the restored cluster and takes the host name of the node that made the backup. All nodes of the original cluster must be permanently shut down.")}</Text>
+      <Radio.Group label={t("Restore from")} value={place ? "place" : "file"} onChange={(kind) => change({ place: kind === "place" ? NEW_PLACE : null })}>
+        <Group mt={4}><Radio value="file" label={t("Backup file")} /><Radio value="place" label={t("Backup destination")} /></Group>
       </Radio.Group>
       {place
         ? <PlaceFields value={place} onChange={(place) => change({ place })} noTrial />
-        : <FileInput label="File" placeholder="Select a file" value={answers.backup} onChange={(backup) => change({ backup })} required clearable />}
-      <PasswordInput label="Backup passphrase" value={passphrase} required onChange={(e) => change({ passphrase: e.currentTarget.value })} autoComplete="off" />
-      {place && <Group><Button variant="default" loading={look.isPending} onClick={find}>Find restore points</Button></Group>}
+        : <FileInput label={t("File")} placeholder={t("Select a file")} value={answers.backup} onChange={(backup) => change({ backup })} required clearable />}
+      <PasswordInput label={t("Backup passphrase")} value={passphrase} required onChange={(e) => change({ passphrase: e.currentTarget.value })} autoComplete="off" />
+      {place && <Group><Button variant="default" loading={look.isPending} onClick={find}>{t("Find restore points")}</Button></Group>}
       <ProblemAlert error={look.error} />
-      {points?.length === 0 && <Text role="status">This destination contains no finished backup.</Text>}
+      {points?.length === 0 && <Text role="status">{t("This destination contains no finished backup.")}</Text>}
       {points && point !== null && (
-        <NativeSelect label="Restore point" value={String(point)} data={points.map((one) => ({ value: String(one.id), label: shown(one) }))}
+        <NativeSelect label={t("Restore point")} value={String(point)} data={points.map((one) => ({ value: String(one.id), label: shown(one) }))}
           onChange={(e) => set({ ...answers, point: Number(e.currentTarget.value) })} />
       )}
     </>
@@ -51,8 +55,8 @@ export function RestoreStep({ answers, set }: StepProps) {
 export function Restoring({ percent }: { percent: number }) {
   return (
     <div role="status">
-      <Progress value={percent} aria-label="Restore progress" />
-      <Text size="sm" mt={4}>{Math.floor(percent)} % restored. Keep this page open.</Text>
+      <Progress value={percent} aria-label={t("Restore progress")} />
+      <Text size="sm" mt={4}>{t("{n} % restored. Keep this page open.", { n: Math.floor(percent) })}</Text>
     </div>
   );
 }
@@ -70,7 +74,7 @@ async function patiently<T>(method: string, path: string, body?: Blob): Promise<
   }
 }
 
-const NEXT = ["Sign in with an account and password that were valid at the time of the backup.", "Keep the nodes of the original cluster shut down, and invite new nodes under System › Cluster."];
+const NEXT = [t("Sign in with an account and password that were valid at the time of the backup."), t("Keep the nodes of the original cluster shut down, and invite new nodes under System › Cluster.")];
 
 /** The node fetches the point itself, and answers each question after two seconds at most. */
 async function restorePoint({ place, passphrase, points, point }: Answers, told: (percent: number) => void): Promise<SetupDone> {
@@ -80,8 +84,8 @@ async function restorePoint({ place, passphrase, points, point }: Answers, told:
     state = await patiently<SetupFetching>("get", "/setup/restore/point");
     told((100 * state.bytes) / all);
   }
-  const warnings = state.lost.slice(0, 20).map((what) => `Missing or damaged at the backup destination: ${what}`);
-  return { done: true, address: `https://${state.host}/`, warnings, next: [...NEXT, "Take over the backup jobs under System › Backup. No backups run until you do."] };
+  const warnings = state.lost.slice(0, 20).map((what) => t("Missing or damaged at the backup destination: {what}", { what }));
+  return { done: true, address: `https://${state.host}/`, warnings, next: [...NEXT, t("Take over the backup jobs under System › Backup. No backups run until you do.")] };
 }
 
 /** Sends the backup in parts, which the node reads as they come; `told` hears how much it has. */

@@ -6,6 +6,7 @@ import { useState } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupDone, SetupState } from "../../../shared/api/setup";
+import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { Footer } from "../../../shared/parts/footer";
 import { Brand } from "../../parts/shell";
@@ -15,7 +16,7 @@ import { Wizard } from "./wizard";
 
 /** The set-up of a node that has no settings yet. */
 export function SetupPage() {
-  useDocumentTitle("Setup – Posthouse");
+  useDocumentTitle(`${t("Setup")} – Posthouse`);
   const queries = useQueryClient();
   const [done, setDone] = useState<SetupDone | null>(null);
   const state = useQuery({ queryKey: ["setup"], queryFn: () => request<SetupState>("get", "/setup") });
@@ -35,7 +36,7 @@ export function SetupPage() {
           ) : state.error ? (
             <ProblemAlert error={state.error} />
           ) : (
-            <Center py="xl" role="status" aria-label="Loading"><Loader /></Center>
+            <Center py="xl" role="status" aria-label={t("Loading")}><Loader /></Center>
           )}
         </Paper>
         <Footer />

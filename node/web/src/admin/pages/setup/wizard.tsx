@@ -4,6 +4,7 @@ import { type FormEvent, type ReactNode, useEffect, useRef, useState } from "rea
 
 import { Problem, request } from "../../../shared/api/client";
 import type { SetupAnswers, SetupDone, SetupJoin, SetupState } from "../../../shared/api/setup";
+import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { AdministratorStep, ChecksStep, ChoiceStep, NamesStep, SummaryStep } from "./steps";
 import { type Answers, firstAnswers, missing, toApi, toJoin } from "./answers";
@@ -25,37 +26,37 @@ export interface StepProps {
   error: unknown;
 }
 
-const CHOICE: Step = { title: "Setup type", missing: () => "", content: (props) => <ChoiceStep {...props} /> };
-const CHECKS: Step = { title: "Checks", missing: missing.checks, content: (props) => <ChecksStep {...props} /> };
+const CHOICE: Step = { title: t("Setup type"), missing: () => "", content: (props) => <ChoiceStep {...props} /> };
+const CHECKS: Step = { title: t("Checks"), missing: missing.checks, content: (props) => <ChecksStep {...props} /> };
 
 const NEW_DOMAIN: Step[] = [
   CHOICE,
-  { title: "Domain and host name", missing: missing.names, content: (props) => <NamesStep {...props} /> },
+  { title: t("Domain and host name"), missing: missing.names, content: (props) => <NamesStep {...props} /> },
   CHECKS,
-  { title: "First administrator", missing: missing.administrator, content: (props) => <AdministratorStep {...props} /> },
-  { title: "Directory", missing: missing.directory, content: (props) => <DirectoryStep {...props} /> },
-  { title: "Summary", missing: () => "", content: (props) => <SummaryStep {...props} /> },
+  { title: t("First administrator"), missing: missing.administrator, content: (props) => <AdministratorStep {...props} /> },
+  { title: t("Directory"), missing: missing.directory, content: (props) => <DirectoryStep {...props} /> },
+  { title: t("Summary"), missing: () => "", content: (props) => <SummaryStep {...props} /> },
 ];
 
 const JOIN: Step[] = [
   CHOICE,
-  { title: "Invitation", missing: missing.join, content: (props) => <JoinStep {...props} /> },
+  { title: t("Invitation"), missing: missing.join, content: (props) => <JoinStep {...props} /> },
   CHECKS,
-  { title: "Summary", missing: () => "", content: (props) => <JoinSummaryStep {...props} /> },
+  { title: t("Summary"), missing: () => "", content: (props) => <JoinSummaryStep {...props} /> },
 ];
 
 const RESTORE: Step[] = [
   CHOICE,
-  { title: "Backup", missing: missing.restore, content: (props) => <RestoreStep {...props} /> },
+  { title: t("Backup"), missing: missing.restore, content: (props) => <RestoreStep {...props} /> },
 ];
 
 type Told = (percent: number) => void;
 
 /** For each choice: the steps, what the last button says, and what it does. */
 const WAYS = {
-  new_domain: { steps: NEW_DOMAIN, action: "Set up now", send: (answers: Answers) => request<SetupDone>("post", "/setup/apply", toApi(answers) satisfies SetupAnswers) },
-  join: { steps: JOIN, action: "Join now", send: (answers: Answers) => request<SetupDone>("post", "/setup/join", toJoin(answers) satisfies SetupJoin) },
-  restore: { steps: RESTORE, action: "Restore now", send: (answers: Answers, told: Told) => restore(answers, told) },
+  new_domain: { steps: NEW_DOMAIN, action: t("Set up now"), send: (answers: Answers) => request<SetupDone>("post", "/setup/apply", toApi(answers) satisfies SetupAnswers) },
+  join: { steps: JOIN, action: t("Join now"), send: (answers: Answers) => request<SetupDone>("post", "/setup/join", toJoin(answers) satisfies SetupJoin) },
+  restore: { steps: RESTORE, action: t("Restore now"), send: (answers: Answers, told: Told) => restore(answers, told) },
 };
 
 export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone: (done: SetupDone) => void; onClosed: () => void }) {
@@ -97,8 +98,8 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
     <form onSubmit={forward} noValidate>
       <Stack>
         <div>
-          <Text size="sm" c="dimmed">Step {at + 1} of {steps.length}</Text>
-          <Progress value={((at + 1) / steps.length) * 100} size="xs" mt={4} aria-label="Setup progress" />
+          <Text size="sm" c="dimmed">{t("Step {step} of {steps}", { step: at + 1, steps: steps.length })}</Text>
+          <Progress value={((at + 1) / steps.length) * 100} size="xs" mt={4} aria-label={t("Setup progress")} />
         </div>
         <Title order={1} size="h2" ref={heading} tabIndex={-1}>{step.title}</Title>
         {step.content({ answers, set, error: apply.error })}
@@ -108,13 +109,13 @@ export function Wizard({ state, onDone, onClosed }: { state: SetupState; onDone:
         {apply.isPending && answers.choice === "restore" && <Restoring percent={percent} />}
         {last && apply.error instanceof Problem && apply.error.code === "directory" && (
           <Stack gap="xs" align="flex-start">
-            <Text>Nothing was created. Go back and correct the directory settings, or finish the setup now and join later under Authentication › Active Directory join.</Text>
-            <Button variant="default" onClick={() => apply.mutate({ ...answers, directoryBy: "none" })}>Set up without the directory</Button>
+            <Text>{t("Nothing was created. Go back and correct the directory settings, or finish the setup now and join later under Authentication › Active Directory join.")}</Text>
+            <Button variant="default" onClick={() => apply.mutate({ ...answers, directoryBy: "none" })}>{t("Set up without the directory")}</Button>
           </Stack>
         )}
         <Group justify="space-between">
-          <Button variant="default" onClick={back} disabled={at === 0 || apply.isPending}>Back</Button>
-          <Button type="submit" loading={apply.isPending}>{last ? action : "Continue"}</Button>
+          <Button variant="default" onClick={back} disabled={at === 0 || apply.isPending}>{t("Back")}</Button>
+          <Button type="submit" loading={apply.isPending}>{last ? action : t("Continue")}</Button>
         </Group>
       </Stack>
     </form>
