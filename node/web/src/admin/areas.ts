@@ -2,6 +2,7 @@
 
 import { t } from "../shared/language";
 import { useRights } from "../shared/session";
+import type { IconName } from "./parts/icon";
 
 export interface Tab {
   to: string;
@@ -14,12 +15,13 @@ export interface Tab {
 
 export interface Area {
   label: string;
+  icon: IconName;
   tabs: Tab[];
 }
 
 export const AREAS: Area[] = [
-  { label: t("Dashboard"), tabs: [{ to: "/", label: t("Dashboard") }] },
-  { label: t("Accounts"), tabs: [
+  { label: t("Dashboard"), icon: "dashboard", tabs: [{ to: "/", label: t("Dashboard") }] },
+  { label: t("Accounts"), icon: "accounts", tabs: [
     { to: "/users", label: t("Users"), needs: "seeAccounts", below: ["/import", "/templates"] },
     { to: "/groups", label: t("Groups"), needs: "seeAccounts" },
     { to: "/aliases", label: t("Aliases"), needs: "seeAccounts" },
@@ -31,7 +33,7 @@ export const AREAS: Area[] = [
     { to: "/address-book", label: t("Global address list"), needs: "read" },
     { to: "/moving", label: t("Migration"), needs: "full" },
   ] },
-  { label: t("Mail flow"), tabs: [
+  { label: t("Mail flow"), icon: "mail", tabs: [
     { to: "/domains", label: t("Domains"), needs: "seeAccounts" },
     { to: "/records", label: t("DNS records"), needs: "seeAccounts" },
     { to: "/messages", label: t("Message tracking"), needs: "read" },
@@ -43,16 +45,16 @@ export const AREAS: Area[] = [
     { to: "/keeping", label: t("Retention"), needs: "seeAccounts" },
     { to: "/figures", label: t("Statistics"), needs: "read" },
   ] },
-  { label: t("Archive|area"), tabs: [
+  { label: t("Archive|area"), icon: "archive", tabs: [
     { to: "/archive", label: t("Archive search"), needs: "searchArchive" },
     { to: "/archive-rules", label: t("Rules and legal holds"), needs: "read" },
     { to: "/archive-volumes", label: t("Volumes"), needs: "read" },
   ] },
-  { label: t("Webmail"), tabs: [
+  { label: t("Webmail"), icon: "browser", tabs: [
     { to: "/appearance", label: t("Appearance"), needs: "seeAccounts" },
     { to: "/sessions", label: t("Sessions and images"), needs: "read" },
   ] },
-  { label: t("Authentication"), tabs: [
+  { label: t("Authentication"), icon: "lock", tabs: [
     { to: "/sources", label: t("Directories"), needs: "read" },
     { to: "/membership", label: t("Active Directory join"), needs: "read" },
     { to: "/kerberos", label: t("Kerberos"), needs: "read" },
@@ -62,7 +64,7 @@ export const AREAS: Area[] = [
     { to: "/access", label: t("Access rules"), needs: "read" },
     { to: "/failures", label: t("Failed sign-ins"), needs: "read", below: ["/causes"] },
   ] },
-  { label: t("System"), tabs: [
+  { label: t("System"), icon: "server", tabs: [
     { to: "/cluster", label: t("Cluster"), needs: "read" },
     { to: "/updates", label: t("Updates"), needs: "read" },
     { to: "/backup", label: t("Backup"), needs: "read" },
@@ -74,7 +76,10 @@ export const AREAS: Area[] = [
   ] },
 ];
 
-export const isAt = (tab: Tab, path: string) => tab.to === path || Boolean(tab.below?.includes(path));
+/** Returns whether `path` is `page` or one of its subpages, such as /users/ID. */
+export const isWithin = (page: string, path: string) => path === page || path.startsWith(`${page}/`);
+
+export const isAt = (tab: Tab, path: string) => isWithin(tab.to, path) || Boolean(tab.below?.includes(path));
 
 /** What the caller may see of them. */
 export function useAreas(): Area[] {

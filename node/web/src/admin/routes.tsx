@@ -1,4 +1,4 @@
-import { createRootRoute, createRoute, createRouter, Outlet } from "@tanstack/react-router";
+import { createRootRoute, createRoute, createRouter, lazyRouteComponent, Outlet } from "@tanstack/react-router";
 
 import { Shell } from "./parts/shell";
 import { AccessPage } from "./pages/access";
@@ -101,6 +101,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/passwords", component: PasswordsPage }),
   createRoute({ getParentRoute: () => shell, path: "/appearance", component: AppearancePage }),
   createRoute({ getParentRoute: () => shell, path: "/certificate", component: CertificatePage }),
+  createRoute({ getParentRoute: () => shell, path: "/help/$", component: lazyRouteComponent(() => import("./help/manual"), "ManualPage") }),
   createRoute({ getParentRoute: () => shell, path: "/audit", component: AuditPage }),
   createRoute({ getParentRoute: () => shell, path: "/account", component: AccountPage }),
 ];

@@ -12,8 +12,11 @@ import { useSession, useSessionChange } from "../../shared/session";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Footer } from "../../shared/parts/footer";
 import { removeWorker } from "../../shared/worker";
-import { type Area, isAt, useAreas } from "../areas";
+import { type Area, isAt, isWithin, useAreas } from "../areas";
+import { helpUrl } from "../help/topics";
+import { QuickFind } from "../search/quick-find";
 import { SettingsHere } from "../settings/here";
+import { Icon } from "./icon";
 import { LanguageMenu } from "./language-menu";
 import { ReadOnlyBanner } from "./read-only";
 
@@ -55,25 +58,29 @@ function Frame() {
   return (
     <AppShell
       header={{ height: 56 }}
-      navbar={{ width: 190, breakpoint: "sm", collapsed: { mobile: !opened } }}
+      navbar={{ width: 210, breakpoint: "sm", collapsed: { mobile: !opened } }}
       padding="md"
     >
       <a className="skip" href="#main">{t("Skip to main content")}</a>
       <AppShell.Header px="md">
-        <Group h="100%" justify="space-between" wrap="nowrap">
+        <Group h="100%" justify="space-between" gap="xs" wrap="nowrap">
           <Group gap="sm" wrap="nowrap">
             <Burger opened={opened} onClick={toggle} hiddenFrom="sm" size="sm" aria-label={t("Menu")} aria-expanded={opened} />
             <Brand />
           </Group>
-          <Me />
+          <Group gap={4} wrap="nowrap" miw={0}>
+            <QuickFind />
+            {!isWithin("/help", here) && <HelpLink here={here} />}
+            <Me />
+          </Group>
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" aria-label={t("Main menu")}>
         {areas.map((one) => (
-          <NavLink key={one.label} component={Link} to={one.tabs[0].to} label={one.label} active={one === area} aria-current={one === area ? "page" : undefined} onClick={close} />
+          <NavLink key={one.label} component={Link} to={one.tabs[0].to} label={one.label} leftSection={<Icon name={one.icon} />} active={one === area} aria-current={one === area ? "page" : undefined} onClick={close} />
         ))}
         <Divider my="xs" />
-        <NavLink href="/mail" label={t("Open webmail")} />
+        <NavLink href="/mail" label={t("Open webmail")} leftSection={<Icon name="external" />} />
       </AppShell.Navbar>
       <AppShell.Main id="main" tabIndex={-1}>
         {area && area.tabs.length > 1 && <Tabs area={area} here={here} />}
@@ -83,6 +90,16 @@ function Frame() {
         <Footer />
       </AppShell.Main>
     </AppShell>
+  );
+}
+
+/** Opens the manual in a new tab, so that it can be read beside a half-filled form. */
+function HelpLink({ here }: { here: string }) {
+  return (
+    <UnstyledButton component="a" className="header-tool" href={helpUrl(here)} target="_blank" aria-label={t("Help")}>
+      <Icon name="help" />
+      <Text span size="sm" visibleFrom="sm">{t("Help")}</Text>
+    </UnstyledButton>
   );
 }
 
@@ -115,8 +132,9 @@ function Me() {
   return (
     <Menu position="bottom-end">
       <Menu.Target>
-        <UnstyledButton px="sm" py={6} aria-label={t("Your account")}>
-          <Text fw={600} size="sm" truncate maw={200}>{session?.display_name || session?.name}</Text>
+        <UnstyledButton className="header-tool" aria-label={t("Your account")}>
+          <Icon name="user" />
+          <Text fw={600} size="sm" truncate maw={200} visibleFrom="sm">{session?.display_name || session?.name}</Text>
         </UnstyledButton>
       </Menu.Target>
       <Menu.Dropdown>

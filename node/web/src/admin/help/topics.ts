@@ -1,0 +1,63 @@
+import { isWithin } from "../areas";
+
+/** The section of the manual for each page, as a path below `docs/`. `nav.test.js` checks that the headings exist. */
+const TOPICS: Record<string, string> = {
+  "/": "guide/monitoring#check-the-dashboard",
+  "/users": "guide/users",
+  "/import": "guide/users#import-users-from-a-csv-file",
+  "/templates": "guide/users#templates",
+  "/groups": "guide/groups-and-aliases#add-a-distribution-group",
+  "/aliases": "guide/groups-and-aliases#add-an-alias-or-a-catch-all-address",
+  "/contacts": "guide/groups-and-aliases#add-a-contact",
+  "/resources": "guide/rooms",
+  "/shared-mailboxes": "guide/shared-mailboxes#add-a-shared-mailbox",
+  "/public-folders": "guide/shared-mailboxes#add-a-public-folder",
+  "/kept": "guide/offboarding#manage-retained-mailboxes",
+  "/address-book": "guide/address-list",
+  "/moving": "guide/migrate-imap",
+  "/domains": "guide/groups-and-aliases#add-a-domain-or-a-domain-alias",
+  "/records": "guide/dns",
+  "/messages": "guide/message-tracking#track-a-message",
+  "/check": "guide/groups-and-aliases#check-where-an-address-delivers",
+  "/queue": "guide/message-tracking#manage-the-mail-queue",
+  "/filter": "guide/spam-and-antivirus",
+  "/sending": "guide/smart-host",
+  "/limits": "guide/quotas",
+  "/keeping": "guide/retention",
+  "/figures": "guide/monitoring",
+  "/archive": "guide/archive#search-and-export-ediscovery",
+  "/archive-rules": "guide/archive#enable-archiving",
+  "/archive-volumes": "guide/archive#verify-the-archive",
+  "/appearance": "guide/webmail-administration#branding-and-defaults",
+  "/sessions": "guide/webmail-administration#session-timeouts",
+  "/sources": "guide/active-directory",
+  "/membership": "guide/active-directory#join-the-active-directory-domain",
+  "/kerberos": "guide/single-sign-on#set-up-kerberos",
+  "/passwords": "guide/passwords",
+  "/client-certificates": "guide/single-sign-on#use-client-certificates",
+  "/service-accounts": "guide/administrator-roles#add-a-service-account",
+  "/access": "guide/passwords#access-rules",
+  "/admin-access": "guide/administrator-roles",
+  "/failures": "guide/troubleshooting#sign-in",
+  "/causes": "reference/sign-in-errors",
+  "/cluster": "guide/high-availability",
+  "/connections": "guide/monitoring",
+  "/services": "guide/ports",
+  "/updates": "guide/updates",
+  "/backup": "guide/backup",
+  "/certificate": "guide/certificates",
+  "/networks": "reference/settings#network-groups-and-schedules",
+  "/log": "guide/logs",
+  "/audit": "guide/audit-log",
+  "/support": "guide/logs",
+  "/settings": "reference/settings",
+  "/account": "webmail/settings",
+  "/sorting": "guide/forwarding#set-an-out-of-office-reply",
+  "/sharing": "guide/shared-mailboxes#add-a-delegate",
+};
+
+/** Returns the URL of the help for a page, or of the start of the manual if the page has no topic. */
+export function helpUrl(path: string): string {
+  const topic = Object.entries(TOPICS).find(([page]) => isWithin(page, path))?.[1];
+  return topic ? `/admin/help/${topic}` : "/admin/help";
+}
