@@ -158,7 +158,8 @@ mod tests {
             }
             let messages = inbox(parts).await;
             assert_eq!(messages.len(), 1, "{start} start: {messages:?}");
-            for part in ["expires in 2 days", "custom-cert.pem", "Subject: Mail server certificate"] {
+            for part in ["expires in 2 days", "custom-cert.pem", "Subject: Mail server certificate"]
+            {
                 assert!(messages[0].contains(part), "{part}: {}", messages[0]);
             }
             assert!(!last_sent.is_empty(), "{start}");

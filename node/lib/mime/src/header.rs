@@ -3,6 +3,7 @@
 use crate::{
     MailAddress,
     charset::HeaderDecoder,
+    decode_words,
     fields::{Field, Fields, HeaderScanner, LineKind, end_of_known_fields, line_end, unfold},
     parse_addresses,
 };
@@ -73,6 +74,12 @@ impl<'a> Header<'a> {
     /// Returns the addresses in all fields with this name, in order.
     pub fn addresses(&self, name: &str) -> impl Iterator<Item = MailAddress> {
         self.all(name).flat_map(|field| parse_addresses(&self.text(&field), usize::MAX))
+    }
+
+    /// Returns the decoded text of the first `Subject` field.
+    pub fn subject(&self) -> Option<String> {
+        let field = self.all("Subject").next()?;
+        Some(decode_words(&self.text(&field)).trim().to_owned())
     }
 
     /// Returns the unfolded value of a field, with raw bytes in legacy charsets decoded. Encoded

@@ -12,6 +12,7 @@
 mod address;
 mod body_structure;
 mod calendar;
+mod case;
 mod charset;
 pub mod compose;
 mod date;
@@ -35,6 +36,7 @@ pub use address::{
 };
 pub use body_structure::{BodyPart, MailEnvelope, MessageStructure, base64};
 pub use calendar::{calendar_part, may_have_calendar};
+pub use case::fold_case;
 pub use date::{Date, format_date};
 pub use encoded_word::decode_words;
 pub use fields::{Field, Fields};

@@ -3,7 +3,7 @@
 use std::{collections::HashSet, net::IpAddr};
 
 use parking_lot::Mutex;
-use posthouse_mime::{Header, decode_words};
+use posthouse_mime::Header;
 use posthouse_smtp_proto::{Rejection, Reply};
 
 use super::{Mta, mail::InboundMail};
@@ -71,7 +71,6 @@ impl Mta {
         metrics::counter!("posthouse_smtp_messages_total", "outcome" => label).increment(1);
         let selector = verdict.map(|_| FolderSelector::new(&transaction.message));
         let header = Header::parse(&transaction.message);
-        let subject = header.all("Subject").next().map(|field| header.text(&field));
         let (code, _, text) = reply.parts();
         let detail =
             outcome.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
@@ -89,7 +88,7 @@ impl Mta {
             to: all.collect(),
             host: if user.is_some() { String::new() } else { peer.address.to_string() },
             user: name.cloned().unwrap_or_default(),
-            subject: decode_words(subject.as_deref().unwrap_or_default()).trim().to_owned(),
+            subject: header.subject().unwrap_or_default(),
             size: size as u64,
             text: format!("{code} {text}{detail}"),
             ..TrackingEvent::default()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountId};
-use posthouse_mime::{Header, MailAddress, decode_words, parse_addresses};
+use posthouse_mime::{Header, MailAddress, parse_addresses};
 use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::{MailboxId, RelayRecipient, Request, SharedMailboxAuditEntry};
 
@@ -86,12 +86,11 @@ impl Mta {
         let is_shared = self.directory.account(mailbox).is_some_and(|one| one.is_shared_mailbox());
         let person = self.directory.account(person).filter(|_| is_shared)?;
         let header = Header::parse(message);
-        let subject = header.all("Subject").next().map(|field| header.text(&field));
         let audit_entry = SharedMailboxAuditEntry {
             name: person.display_name_or_login().to_owned(),
             address: self.directory.address_of(&person).unwrap_or_default(),
             what: "Sent".to_owned(),
-            subjects: subject.iter().map(|text| decode_words(text).trim().to_owned()).collect(),
+            subjects: header.subject().into_iter().collect(),
             count: 1,
         };
         Some((MailboxId(mailbox.0), audit_entry))

@@ -14,7 +14,7 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_cluster::{GroupId, Timestamp};
-use posthouse_mime::{Header, decode_words};
+use posthouse_mime::Header;
 use posthouse_store::{
     Message, Request, Response, SpoolEntry, SpoolId, SpoolRecipient, StoreError,
 };
@@ -58,12 +58,6 @@ impl From<LoadError> for DeliveryOutcome {
             }
         }
     }
-}
-
-fn subject_of(message: &[u8]) -> String {
-    let header = Header::parse(message);
-    let subject = header.all("Subject").next().map(|field| header.text(&field));
-    decode_words(subject.as_deref().unwrap_or_default()).trim().to_owned()
 }
 
 struct Progress {
@@ -126,7 +120,7 @@ impl<'a> ActiveEntry<'a> {
         let request = Request::SpoolBody { id };
         match self.context.stores.request_in(self.store, request).await {
             Ok(Response::Body(bytes)) => {
-                self.subject.get_or_init(|| subject_of(&bytes));
+                self.subject.get_or_init(|| Header::parse(&bytes).subject().unwrap_or_default());
                 let message = Arc::new(Message(bytes));
                 *self.message.lock() = Arc::downgrade(&message);
                 Ok(message)

@@ -4,6 +4,7 @@ use std::{collections::HashSet, path::Path, time::Duration};
 
 use posthouse_directory::TrainingSample;
 use posthouse_filter::reports::{ReceivedReport, ReportRow};
+use posthouse_mime::fold_case;
 use rusqlite::{Connection, OptionalExtension, Result, params};
 
 use super::{DailyCount, EventKind, TrackingEvent, TrackingQuery};
@@ -64,11 +65,6 @@ fn search_keys(event: &TrackingEvent) -> HashSet<String> {
         [Some(address), domain].into_iter().flatten()
     })
     .collect()
-}
-
-/// Removes case distinctions. Going through upper case makes `ß` equal to `ss` and `ς` to `σ`.
-fn fold_case(text: &str) -> String {
-    text.chars().flat_map(char::to_uppercase).flat_map(char::to_lowercase).collect()
 }
 
 /// Stores the text that substring searches read. SQLite itself ignores case only for ASCII.

@@ -6,7 +6,7 @@ use axum::{Json, extract::State, http::StatusCode};
 use parking_lot::Mutex;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueMatch, QueueMatches};
-use posthouse_mime::{Header, decode_words};
+use posthouse_mime::{Header, fold_case};
 use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -38,16 +38,9 @@ pub(crate) struct QueueSearch {
     after: u64,
 }
 
-/// Removes case distinctions. Going through upper case makes `ß` equal to `ss` and `ς` to `σ`.
-fn fold_case(text: &str) -> String {
-    text.chars().flat_map(char::to_uppercase).flat_map(char::to_lowercase).collect()
-}
-
 fn parse_subject(message: &[u8]) -> String {
-    let header = Header::parse(message);
-    let encoded = header.all("Subject").next().map(|field| header.text(&field));
-    let decoded = decode_words(encoded.as_deref().unwrap_or_default());
-    decoded.trim().chars().filter(|c| !c.is_control()).take(MAX_SUBJECT_CHARS).collect()
+    let subject = Header::parse(message).subject().unwrap_or_default();
+    subject.chars().filter(|c| !c.is_control()).take(MAX_SUBJECT_CHARS).collect()
 }
 
 async fn load_subject(context: &HttpContext, entry: &SpoolEntry) -> Result<String, Problem> {
