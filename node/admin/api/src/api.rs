@@ -86,6 +86,8 @@ pub use connections::NodeConnections;
 pub use imports::fuzz_table;
 pub use login_failures::newest_failures;
 pub(crate) use session::login_error;
+#[doc(hidden)]
+pub use tls::fuzz_certificate_file;
 pub use tls::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
     SERVER_CERTIFICATE_SECRET,

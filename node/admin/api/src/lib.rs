@@ -21,12 +21,12 @@ mod validate;
 mod web_ui;
 
 pub use api::NodeConnections;
-#[doc(hidden)]
-pub use api::fuzz_table;
 pub use api::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
     SERVER_CERTIFICATE_SECRET, newest_failures,
 };
+#[doc(hidden)]
+pub use api::{fuzz_certificate_file, fuzz_table};
 pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,

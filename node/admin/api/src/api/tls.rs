@@ -96,6 +96,13 @@ async fn remove_tls(
     view(&context).map(Json)
 }
 
+/// Parses arbitrary bytes as a PFX file and as a certificate or PKCS #7 bundle, for fuzzing.
+#[doc(hidden)]
+pub fn fuzz_certificate_file(bytes: &[u8]) {
+    let _ = pkcs12::read(bytes, "");
+    let _ = chain::read_certificates(&chain::to_pem("CERTIFICATE", bytes));
+}
+
 /// Installs a chain and its key for all nodes. Errors refer to the request field `field`.
 async fn install(
     context: &HttpContext,

@@ -6,6 +6,7 @@ use std::{fs, process::Command};
 use axum::http::StatusCode;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_api::{KeyPair, SERVER_CERTIFICATE_SECRET};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::{Value, json};
 
@@ -144,6 +145,26 @@ async fn unusable_pfx_files_are_rejected_with_the_reason() {
         assert_invalid(&import(&mut client, &file, PASSWORD).await, "file", reason);
     }
     assert!(node.context.auth.secret(SERVER_CERTIFICATE_SECRET).is_none());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn damaged_pfx_files_never_cause_an_internal_error() {
+    let (node, ca) = (TestNode::start().await, Ca::new());
+    let mut client = node.command_line();
+    let mut random = StdRng::seed_from_u64(7292);
+    ca.create_leaf(EC_KEY);
+    // Without a MAC, the damage reaches the inner structures.
+    for options in ["", "-legacy", "-keypbe NONE -certpbe NONE"] {
+        let valid = ca.export(PASSWORD, &format!("{options} -iter 1 -nomac"));
+        for _ in 0..200 {
+            let mut file = valid.clone();
+            for _ in 0..random.random_range(1..4) {
+                file[random.random_range(0..valid.len())] = random.random();
+            }
+            let response = import(&mut client, &file, PASSWORD).await;
+            assert!(!response.status.is_server_error(), "{}", STANDARD.encode(&file));
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
