@@ -68,6 +68,9 @@ scene("dead", "a node that is away stands out, and its replacement is offered wi
   const away = need("POSTHOUSE_AWAY");
   const tab = await administrator(URLS[0]);
   const { page } = tab;
+  await page.getByRole("region", { name: "Health" }).getByText(new RegExp(`^Node ${away} .* is unreachable`)).waitFor({ timeout: SETTLES });
+  await page.getByRole("link", { name: `${COUNT - 1} of ${COUNT} online` }).getByRole("img", { name: "Critical" }).waitFor({ timeout: SETTLES });
+  await shot(page, "nodes-dead-dashboard");
   await go(page, "Cluster");
   await row(page, away).getByText("unreachable").waitFor({ timeout: SETTLES });
   await rows(page, "Nodes", "active", COUNT - 1);
