@@ -348,6 +348,9 @@ pub(crate) struct OwnPasswordView {
     /// The requirements for a new password, one phrase each; empty if an external directory sets
     /// them.
     rules: Vec<String>,
+    /// The minimum length of a local user's password, even if the caller is not a local user. The
+    /// admin console's password generator needs it.
+    local_min_length: u64,
     /// When the password was set, in milliseconds since the Unix epoch, if known.
     changed: Option<u64>,
     /// When the password expires, in milliseconds since the Unix epoch, if ever.
@@ -369,6 +372,7 @@ async fn own_password(
         can_change: context.auth.can_change_password(account),
         in_directory,
         rules,
+        local_min_length: context.auth.password_rules().min_length,
         changed: state.set_at.map(|at| at.0),
         expires: state.expires.map(|at| at.0),
     }))
