@@ -116,11 +116,10 @@ test("an administrator makes a shared mailbox and public folders, which a user t
   await page.getByRole("option").first().click();
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByRole("button", { name: "info", exact: true }).click();
-  await dialog.getByLabel("New member").fill("bob");
-  await dialog.getByRole("button", { name: "Add member" }).click();
-  await dialog.getByRole("list", { name: "Members" }).getByRole("listitem").nth(1).waitFor();
+  await page.getByLabel("New member").fill("bob");
+  await page.getByRole("button", { name: "Add member" }).click();
+  await page.getByRole("list", { name: "Members" }).getByRole("listitem").nth(1).waitFor();
   await shot(page, "shared-mailbox");
-  await dialog.getByRole("button", { name: "Cancel" }).click();
 
   await go(page, "Public folders");
   await page.getByRole("button", { name: "Enable public folders" }).click();

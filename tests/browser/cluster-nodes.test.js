@@ -123,7 +123,7 @@ async function mailbox(page, name) {
   await page.getByPlaceholder("Search name, address, phone").fill(name);
   // the first of those that are found, not of those that were shown before
   await page.getByRole("table").locator("tbody").getByRole("button").first().click();
-  const user = page.getByRole("dialog").first();
+  const user = page.getByRole("main");
   await user.getByRole("tab", { name: "Mailbox" }).click();
   return user;
 }
@@ -144,8 +144,6 @@ scene("move", "a mailbox is moved from the page of its user, and page and queue 
   // the page that was opened before the move says where the mailbox is now
   await user.getByText(new RegExp(`^Store ${to}:`)).first().waitFor({ timeout: SETTLES });
   await shot(page, "nodes-move-moved");
-  await user.getByRole("button", { name: "Cancel" }).click();
-  await user.waitFor({ state: "hidden" });
   await go(page, "Cluster");
   await page.getByRole("tab", { name: /^Moves/ }).click();
   const line = page.getByRole("table", { name: "Moves" }).getByRole("row").filter({ hasText: name });

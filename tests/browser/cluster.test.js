@@ -108,9 +108,9 @@ test("the page of a user shows where the mailbox is", async () => {
   await go(page, "Users");
   await page.getByPlaceholder("Search name, address, phone").fill(NAME.split("@")[0]);
   await page.getByRole("table").locator("tbody").getByRole("button").first().click();
-  const dialog = page.getByRole("dialog");
-  await dialog.getByRole("tab", { name: "Mailbox" }).click();
-  await dialog.getByText(/^Store 1/).or(dialog.getByText("There is no mailbox yet.")).first().waitFor();
+  const user = page.getByRole("main");
+  await user.getByRole("tab", { name: "Mailbox" }).click();
+  await user.getByText(/^Store 1/).or(user.getByText("There is no mailbox yet.")).first().waitFor();
   await shot(page, "user-mailbox");
   await finish(tab);
 });

@@ -82,7 +82,6 @@ test("an administrator recovers for a user, and sets rules after a preview", asy
   await shot(page, "user-bin");
   await button("Recover selected").click();
   await page.getByText("1 item was recovered to Trash.").waitFor();
-  await button("Cancel").click();
 
   await go(page, "Retention");
   await page.getByLabel("Keep recoverable items for").fill("60");

@@ -121,15 +121,15 @@ test("certificates of a trusted authority sign on, and so do those that are regi
 
   await page.goto(`${URL}/users`);
   await page.getByRole("button", { name: "Bob Example" }).click();
-  await dialog.getByRole("tab", { name: "Sign-in" }).click();
-  await dialog.getByRole("button", { name: "Add a certificate" }).click();
+  await page.getByRole("tab", { name: "Sign-in" }).click();
+  await page.getByRole("button", { name: "Add a certificate" }).click();
   const adding = page.getByRole("dialog", { name: "Add a certificate" });
   await adding.locator("input[type=file]").setInputFiles(file("bob.pem"));
   await adding.getByLabel("Device or app").fill("scanner");
   await shot(page, "certificate-add");
   await adding.getByRole("button", { name: "Register" }).click();
   await adding.waitFor({ state: "hidden" });
-  const certificate = dialog.getByRole("listitem").filter({ hasText: "scanner" });
+  const certificate = page.getByRole("listitem").filter({ hasText: "scanner" });
   await certificate.getByText("Valid until").waitFor();
   await certificate.scrollIntoViewIfNeeded();
   await shot(page, "user-certificates");

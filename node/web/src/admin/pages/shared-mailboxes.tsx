@@ -1,3 +1,4 @@
+import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
@@ -7,11 +8,11 @@ import { fieldError } from "../../shared/parts/feedback";
 import { Editor } from "../../shared/parts/editor";
 import { type Chosen, People } from "../parts/people";
 import { useChange } from "../../shared/parts/sharing/home";
-import { ExistingUser } from "./users/users";
 
 type Mailbox = Schemas["SharedMailboxView"];
 
 export function SharedMailboxesPage() {
+  const navigate = useNavigate();
   return (
     <AccountsPage<Mailbox>
       title={t("Shared mailboxes")}
@@ -24,7 +25,8 @@ export function SharedMailboxesPage() {
         { title: t("Address"), cell: (one) => one.mail, by: "mail" },
         { title: t("Members"), cell: (one) => [...one.members, ...one.members_of_directory].map((member) => member.name).join(", ") || t("None") },
       ]}
-      editor={(opened, close) => (opened.id ? <ExistingUser id={opened.id} close={close} tab="sharing" /> : <NewMailbox close={close} />)}
+      open={(id) => void navigate({ to: "/users/$id", params: { id }, search: { tab: "sharing" } })}
+      editor={(_, close) => <NewMailbox close={close} />}
     />
   );
 }

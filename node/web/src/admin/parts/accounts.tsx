@@ -1,15 +1,18 @@
 import { Badge, Button, Checkbox, Group, Select, Stack, Switch, Text, Textarea, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useLocation } from "@tanstack/react-router";
 import { type ReactNode, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
+import { t } from "../../shared/language";
 import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
 import { type Choice, Pages } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import type { paths } from "../../shared/api/schema";
 import { useRights } from "../../shared/session";
+import { inSentence } from "./casing";
 import { type Order, type SortColumn, Sorted } from "./sortable";
 
 /** Fields that all accounts have, as a form holds them. */
@@ -76,28 +79,28 @@ export function AccountFields(props: {
   return (
     <>
       {before?.mapped && (
-        <Badge variant="light" color="blue" size="lg" tt="none" maw="100%">Managed in an external directory</Badge>
+        <Badge variant="light" color="blue" size="lg" tt="none" maw="100%">{t("Managed in an external directory")}</Badge>
       )}
       <TextInput label={props.nameLabel} description={props.nameHelp} value={form.name} readOnly={fixed} required
         rightSection={shown && domains.length === 1 ? undefined : null}
         onChange={(e) => set({ ...form, name: e.currentTarget.value })} error={fieldError(error, "name")}
         autoCapitalize="none" spellCheck={false} data-autofocus={!before || undefined} />
       {domains.length > 1 && (
-        <Select label="Domain" data={domains.map((domain) => ({ value: domain.id, label: domain.name }))}
+        <Select label={t("Domain")} data={domains.map((domain) => ({ value: domain.id, label: domain.name }))}
           value={shown?.id ?? null} onChange={(id) => set({ ...form, domain: id ?? "" })} allowDeselect={false}
           disabled={Boolean(before) || readOnly} error={fieldError(error, "domain")} />
       )}
       {props.withDisplayName !== false && (
-        <TextInput label="Full name" value={form.display_name} readOnly={fixed}
+        <TextInput label={t("Full name")} value={form.display_name} readOnly={fixed}
           onChange={(e) => set({ ...form, display_name: e.currentTarget.value })} error={fieldError(error, "display_name")} />
       )}
       {props.children}
       {props.withAddresses && (
-        <Textarea label="Additional addresses" description={props.withAddresses} value={form.addresses} readOnly={readOnly} autosize minRows={2}
+        <Textarea label={t("Additional addresses")} description={props.withAddresses} value={form.addresses} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => set({ ...form, addresses: e.currentTarget.value })} error={fieldError(error, "addresses")}
           autoCapitalize="none" spellCheck={false} />
       )}
-      <TextInput label="Description" value={form.description} readOnly={readOnly}
+      <TextInput label={t("Description")} value={form.description} readOnly={readOnly}
         onChange={(e) => set({ ...form, description: e.currentTarget.value })} error={fieldError(error, "description")} />
     </>
   );
@@ -106,7 +109,7 @@ export function AccountFields(props: {
 /** Whether the address book shows the account. */
 export function PublishedSwitch({ form, set, readOnly }: { form: AccountForm; set: (form: AccountForm) => void; readOnly: boolean }) {
   return (
-    <Switch label="Show in the global address list" checked={form.published} disabled={readOnly}
+    <Switch label={t("Show in the global address list")} checked={form.published} disabled={readOnly}
       onChange={(e) => set({ ...form, published: e.currentTarget.checked })} />
   );
 }
@@ -114,6 +117,9 @@ export function PublishedSwitch({ form, set, readOnly }: { form: AccountForm; se
 const SIZE = 50;
 
 type ListQuery = NonNullable<paths["/groups"]["get"]["parameters"]["query"]>;
+
+/** The view of the list from which an account's page was last opened. The browser's Back button returns to it. */
+let lastView: { historyKey?: string; search: string; domain: string | null; filtered: boolean; page: number; order?: Order } | undefined;
 
 /** A page that lists accounts of a kind, with search, sorting and leafing. */
 export function AccountsPage<T extends { id: string; name: string; display_name: string }>(props: {
@@ -130,17 +136,23 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   /** A choice beside the search, such as "Disabled"; `load` is told whether it was made. */
   filter?: string;
   load: (query: ListQuery, filtered: boolean) => Promise<{ items: T[]; total: number }>;
+  /** Opens an account on its own page. `editor` is then used only for new accounts. */
+  open?: (id: string) => void;
   editor: (opened: { id?: string }, close: () => void) => ReactNode;
   /** A dialog that changes all that were chosen; without it there is nothing to choose. Told who is done, they are chosen no more. */
   several?: (chosen: T[], close: () => void, done: (ids: string[]) => void) => ReactNode;
+  /** Further buttons for the selected accounts. */
+  selectionActions?: (chosen: T[], done: (ids: string[]) => void) => ReactNode;
 }) {
   const rights = useRights();
   const domains = useDomains().data ?? [];
-  const [search, setSearch] = useState("");
-  const [domain, setDomain] = useState<string | null>(null);
-  const [filtered, setFiltered] = useState(false);
-  const [page, setPage] = useState(1);
-  const [order, setOrder] = useState<Order>();
+  const historyKey = useLocation().state.key;
+  const restored = lastView?.historyKey === historyKey ? lastView : undefined;
+  const [search, setSearch] = useState(restored?.search ?? "");
+  const [domain, setDomain] = useState(restored?.domain ?? null);
+  const [filtered, setFiltered] = useState(restored?.filtered ?? false);
+  const [page, setPage] = useState(restored?.page ?? 1);
+  const [order, setOrder] = useState(restored?.order);
   const sorting = order && { sort: props.columns.find((column) => column.title === order.title)?.by, descending: order.descending };
   const [opened, setOpened] = useState<{ id?: string } | null>(null);
   // chosen ones stay chosen while others are looked for
@@ -165,14 +177,19 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
     isChosen: (row) => chosen.has(row.id),
     choose: (rows, on) => choose(rows.map((row) => row.id), on ? rows : []),
   } : undefined;
+  const open = ({ id }: T) => {
+    if (!props.open) return setOpened({ id });
+    lastView = { historyKey, search, domain, filtered, page, order };
+    props.open(id);
+  };
   const add = rights.changeAccounts && <>{props.more}{props.add && <Button onClick={() => setOpened({})}>{props.add}</Button>}</>;
   return (
     <Page title={props.title} about={props.about} actions={add}>
       <Group align="flex-end">
-        <TextInput type="search" aria-label="Search" placeholder="Search name, address, phone" flex={1} miw={180} maw={420} value={search}
+        <TextInput type="search" aria-label={t("Search")} placeholder={t("Search name, address, phone")} flex={1} miw={180} maw={420} value={search}
           onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
         {domains.length > 1 && (
-          <Select aria-label="Domain" placeholder="All domains" clearable value={domain} onChange={(id) => { setDomain(id); setPage(1); }}
+          <Select aria-label={t("Domain")} placeholder={t("All domains")} clearable value={domain} onChange={(id) => { setDomain(id); setPage(1); }}
             data={domains.map((one) => ({ value: one.id, label: one.name }))} w={200} />
         )}
         {props.filter && (
@@ -182,22 +199,23 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
         )}
       </Group>
       {chosen.size > 0 && (
-        <Group role="region" aria-label="Selection">
-          <Text size="sm" role="status">{chosen.size} selected</Text>
-          <Button size="xs" onClick={() => setChanging([...chosen.values()])}>Edit selected</Button>
-          <Button size="xs" variant="default" onClick={() => setChosen(new Map())}>Clear selection</Button>
+        <Group role="region" aria-label={t("Selection")}>
+          <Text size="sm" role="status">{t("{n} selected", { n: chosen.size })}</Text>
+          <Button size="xs" onClick={() => setChanging([...chosen.values()])}>{t("Edit selected")}</Button>
+          {props.selectionActions?.([...chosen.values()], (ids) => choose(ids, []))}
+          <Button size="xs" variant="default" onClick={() => setChosen(new Map())}>{t("Clear selection")}</Button>
         </Group>
       )}
       <Loaded query={query}>
         {(found) =>
           found.total === 0 ? (
-            <Empty title={wanted || domain || filtered ? "Nothing matches" : props.empty?.title ?? `There are no ${props.title.toLowerCase()} yet`}>
-              {wanted ? "Try a shorter search term." : domain ? undefined : props.empty?.about}
+            <Empty title={wanted || domain || filtered ? t("Nothing matches") : props.empty?.title ?? t("There are no {accounts} yet", { accounts: inSentence(props.title) })}>
+              {wanted ? t("Try a shorter search term.") : domain ? undefined : props.empty?.about}
             </Empty>
           ) : (
             <Stack inert={old && !sorted} aria-busy={old} opacity={old ? 0.6 : 1}>
               <Sorted label={props.title} columns={props.columns} rows={found.items} rowKey={(row) => row.id}
-                onOpen={(row) => setOpened({ id: row.id })} choice={choice} order={order} onOrder={(order) => { setOrder(order); setPage(1); setSorted(true); }} />
+                onOpen={open} choice={choice} order={order} onOrder={(order) => { setOrder(order); setPage(1); setSorted(true); }} />
               <Pages total={found.total} size={SIZE} page={page} onPage={setPage} />
             </Stack>
           )

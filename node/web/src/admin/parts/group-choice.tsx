@@ -4,6 +4,7 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useRef, useState } from "react";
 
 import { api } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { useSaveBlocker } from "../../shared/parts/form";
 import { unselected } from "./people";
 
@@ -21,6 +22,8 @@ export function GroupChoice(props: {
   set: (groups: ChosenGroup[]) => void;
   /** Most that can be chosen. */
   most?: number;
+  /** Offers only groups whose members can be changed here. */
+  localOnly?: boolean;
   readOnly?: boolean;
   error?: string;
 }) {
@@ -38,13 +41,13 @@ export function GroupChoice(props: {
     if (!blurring.current) setSearch(text);
     blurring.current = false;
   };
-  const offered = (found.data?.items ?? []).map(({ id, name }) => ({ id, name }));
+  const offered = (found.data?.items ?? []).filter((group) => !(props.localOnly && group.mapped)).map(({ id, name }) => ({ id, name }));
   const known = [...props.groups, ...offered.filter((group) => !props.groups.some((one) => one.id === group.id))];
   return (
     <MultiSelect label={props.label} description={props.description} placeholder={props.groups.length === 0 ? props.placeholder : undefined}
-      data={known.map((group) => ({ value: group.id, label: group.name || "deleted group" }))} value={props.groups.map((group) => group.id)}
+      data={known.map((group) => ({ value: group.id, label: group.name || t("deleted group") }))} value={props.groups.map((group) => group.id)}
       onChange={(ids) => props.set(known.filter((group) => ids.includes(group.id)))} maxValues={props.most} disabled={props.readOnly} error={props.error}
       searchable searchValue={search} onSearchChange={onSearchChange} onBlur={() => (blurring.current = true)}
-      filter={({ options }) => options} nothingFoundMessage={found.isFetching ? "Searching …" : "No matching groups"} />
+      filter={({ options }) => options} nothingFoundMessage={found.isFetching ? t("Searching …") : t("No matching groups")} />
   );
 }

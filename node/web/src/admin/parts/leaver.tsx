@@ -2,6 +2,7 @@ import { Checkbox, Select, Stack, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { said, t } from "../../shared/language";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSection } from "../../shared/parts/form";
 
@@ -40,25 +41,25 @@ function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boo
   const changed = mail !== before.mail || to !== before.to || copy !== before.copy || outside !== before.outside;
   useSection(changed, save.mutateAsync);
   const choices = [
-    ...(ofDomain ? [] : [{ value: "domain", label: "Use the domain’s setting" }]),
-    { value: "keep", label: "Deliver to the mailbox" },
-    { value: "forward", label: "Forward" },
-    { value: "reject", label: "Reject" },
+    ...(ofDomain ? [] : [{ value: "domain", label: t("Use the domain’s setting") }]),
+    { value: "keep", label: t("Deliver to the mailbox") },
+    { value: "forward", label: t("Forward") },
+    { value: "reject", label: t("Reject") },
   ];
   return (
     <Stack gap="xs">
-      <Select label={ofDomain ? "Mail for offboarded users" : "Mail after offboarding"} data={choices} value={mail} allowDeselect={false} disabled={readOnly}
-        description={`This applies while an account is disabled or expired. Current setting: ${before.holds}.`}
+      <Select label={ofDomain ? t("Mail for offboarded users") : t("Mail after offboarding")} data={choices} value={mail} allowDeselect={false} disabled={readOnly}
+        description={t("This applies while an account is disabled or expired. Current setting: {setting}.", { setting: said(before.holds) })}
         onChange={(value) => setMail((value ?? before.mail) as View["mail"])} />
       {mail === "forward" && (
         <>
-          <TextInput label="Forward to" description="A name in the same domain, or a full address" value={to} readOnly={readOnly} required
+          <TextInput label={t("Forward to")} description={t("A name in the same domain, or a full address")} value={to} readOnly={readOnly} required
             onChange={(e) => setTo(e.currentTarget.value)} error={fieldError(save.error, "to")} autoCapitalize="none" spellCheck={false} />
-          <Checkbox label="Keep a copy in the mailbox" checked={copy} disabled={readOnly} onChange={(e) => setCopy(e.currentTarget.checked)} />
+          <Checkbox label={t("Keep a copy in the mailbox")} checked={copy} disabled={readOnly} onChange={(e) => setCopy(e.currentTarget.checked)} />
         </>
       )}
       {ofDomain && (
-        <Checkbox label="Allow forwarding to external addresses" checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
+        <Checkbox label={t("Allow forwarding to external addresses")} checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
       )}
     </Stack>
   );

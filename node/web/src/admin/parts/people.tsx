@@ -4,7 +4,9 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { useSaveBlocker } from "../../shared/parts/form";
+import { inSentence } from "./casing";
 
 /** An account that was chosen. */
 export interface Chosen {
@@ -17,9 +19,10 @@ export interface Chosen {
 export type Kind = "user" | "group" | "contact";
 
 const ALL: Kind[] = ["user", "group", "contact"];
+const KIND_NAMES: Record<string, string> = { user: t("user"), group: t("group"), contact: t("contact") };
 
 export function chosenAccount(account: { id: string; name: string; display_name: string; mail: string }, kind: string): Chosen {
-  return { id: account.id, name: account.display_name || account.name, about: account.mail || kind };
+  return { id: account.id, name: account.display_name || account.name, about: account.mail || (KIND_NAMES[kind] ?? kind) };
 }
 
 async function candidates(search: string, kinds: Kind[]): Promise<Chosen[]> {
@@ -33,7 +36,7 @@ async function candidates(search: string, kinds: Kind[]): Promise<Chosen[]> {
 
 /** The error for text that was typed into a search field without selecting a result, if there is such text. */
 export function unselected(label: string, search: string): string | false {
-  return search.trim() !== "" && `The field “${label}” contains “${search.trim()}”, but no entry was selected. Select one from the list or clear the field.`;
+  return search.trim() !== "" && t("The field “{label}” contains “{text}”, but no entry was selected. Select one from the list or clear the field.", { label, text: search.trim() });
 }
 
 /** Accounts that belong to something: found by typing, removed one by one. */
@@ -74,7 +77,7 @@ export function People(props: {
       {!props.readOnly && props.people.length < (props.most ?? Infinity) && (
         <Combobox store={combobox} onOptionSubmit={add}>
           <Combobox.Target>
-            <TextInput label={props.add} description={props.description} placeholder="Search by name or address" value={search} error={props.error}
+            <TextInput label={props.add} description={props.description} placeholder={t("Search by name or address")} value={search} error={props.error}
               onChange={(e) => {
                 setSearch(e.currentTarget.value);
                 combobox.openDropdown();
@@ -89,7 +92,7 @@ export function People(props: {
                   {one.name} <Text span size="sm" c="dimmed">{one.about}</Text>
                 </Combobox.Option>
               ))}
-              {options.length === 0 && <Combobox.Empty>{found.isFetching ? "Searching …" : "No matches"}</Combobox.Empty>}
+              {options.length === 0 && <Combobox.Empty>{found.isFetching ? t("Searching …") : t("No matches")}</Combobox.Empty>}
             </Combobox.Options>
           </Combobox.Dropdown>
         </Combobox>
@@ -100,7 +103,7 @@ export function People(props: {
           <Group key={one.id} component="li" justify="space-between" wrap="nowrap">
             <Text size="sm" className="wrap">{one.name} <Text span c="dimmed">{one.about}</Text></Text>
             {!props.readOnly && (
-              <CloseButton aria-label={`Remove ${one.name} from ${props.title.toLowerCase()}`}
+              <CloseButton aria-label={t("Remove {name} from {list}", { name: one.name, list: inSentence(props.title) })}
                 onClick={() => props.set(props.people.filter((other) => other.id !== one.id))} />
             )}
           </Group>

@@ -1,6 +1,7 @@
 import { SimpleGrid, Textarea, TextInput } from "@mantine/core";
 
 import type { Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { fieldError } from "../../shared/parts/feedback";
 
 type Person = Schemas["PersonView"];
@@ -10,16 +11,16 @@ export const newPerson: Required<Person> = {
 };
 
 const FIELDS: [keyof Person, string][] = [
-  ["given_name", "First name"],
-  ["surname", "Last name"],
-  ["title", "Job title"],
-  ["department", "Department"],
-  ["company", "Company"],
-  ["office", "Office"],
-  ["phone", "Phone"],
-  ["mobile", "Mobile phone"],
-  ["fax", "Fax"],
-  ["home_phone", "Home phone"],
+  ["given_name", t("First name")],
+  ["surname", t("Last name")],
+  ["title", t("Job title")],
+  ["department", t("Department")],
+  ["company", t("Company")],
+  ["office", t("Office")],
+  ["phone", t("Phone")],
+  ["mobile", t("Mobile phone")],
+  ["fax", t("Fax")],
+  ["home_phone", t("Home phone")],
 ];
 
 /** What the address book shows of a person. */
@@ -33,7 +34,7 @@ export function PersonFields(props: { person: Person; set: (person: Person) => v
             onChange={(e) => set({ ...person, [field]: e.currentTarget.value })} />
         ))}
       </SimpleGrid>
-      <Textarea label="Postal address" value={person.postal_address ?? ""} readOnly={readOnly} autosize minRows={2}
+      <Textarea label={t("Postal address")} value={person.postal_address ?? ""} readOnly={readOnly} autosize minRows={2}
         error={fieldError(error, "postal_address")} onChange={(e) => set({ ...person, postal_address: e.currentTarget.value })} />
     </>
   );

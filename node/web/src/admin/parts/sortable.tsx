@@ -3,7 +3,9 @@
 import { NativeSelect, UnstyledButton } from "@mantine/core";
 import { type ComponentProps, useState } from "react";
 
+import { t } from "../../shared/language";
 import { type Column, Listing, useIsPhone } from "../../shared/parts/listing";
+import { inSentence } from "./casing";
 
 /** `by` is what a column sorts by; without it, it does not. */
 export type SortColumn<T, By> = Column<T> & { by?: By };
@@ -27,11 +29,11 @@ export function Sorted<T>({ order, onOrder, ...props }: Props<T, unknown> & { or
   });
   // cards have no headings
   const orders = props.columns.filter((column) => column.by).flatMap(({ title }) => [false, true].map((descending) => ({ title, descending })));
-  const words = (one: Order) => `By ${one.title.toLowerCase()}${one.descending ? ", descending" : ""}`;
+  const words = ({ title, descending }: Order) => (descending ? t("By {column}, descending", { column: inSentence(title) }) : t("By {column}", { column: inSentence(title) }));
   return (
     <>
       {useIsPhone() && props.rows.length > 1 && (
-        <NativeSelect aria-label={`Sort order: ${props.label}`} data={["Default order", ...orders.map(words)]} value={order ? words(order) : "Default order"}
+        <NativeSelect aria-label={t("Sort order: {list}", { list: props.label })} data={[t("Default order"), ...orders.map(words)]} value={order ? words(order) : t("Default order")}
           onChange={(e) => onOrder(orders.find((one) => words(one) === e.currentTarget.value))} />
       )}
       <Listing {...props} columns={columns} />

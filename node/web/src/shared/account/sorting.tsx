@@ -39,11 +39,7 @@ export function SortingPage() {
       <Loaded query={sorting}>
         {(found) => (
           <Stack gap="lg">
-            {found.by_hand && (
-              <Alert color="yellow" variant="light" title={t("The custom Sieve script {name} is active", { name: found.by_hand })}>
-                <Stack gap="xs"><Text size="sm">{t("Saving here deactivates that script but does not delete it.")}</Text><Code block className="wrap">{found.text}</Code></Stack>
-              </Alert>
-            )}
+            <CustomScriptAlert view={found} />
             <AwayForm before={found.rules.away ?? {}} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />
             {appearance().allow?.rules !== false && (
               <RuleList rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
@@ -57,37 +53,23 @@ export function SortingPage() {
   );
 }
 
+export function CustomScriptAlert({ view }: { view: Schemas["UserRulesView"] }) {
+  if (!view.by_hand) return null;
+  return (
+    <Alert color="yellow" variant="light" title={t("The custom Sieve script {name} is active", { name: view.by_hand })}>
+      <Stack gap="xs"><Text size="sm">{t("Saving here deactivates that script but does not delete it.")}</Text><Code block className="wrap">{view.text}</Code></Stack>
+    </Alert>
+  );
+}
+
 function AwayForm(props: { before: Away; busy: boolean; save: (away: Away) => Promise<unknown> }) {
   const [away, setAway, changed] = useDraft<Away>(props.before);
-  const [apart, setApart] = useDraft(Boolean(props.before.outside));
   const save = useMutation({ mutationFn: props.save });
   useUnsavedWarning(changed && !(save.isSuccess && save.variables === away));
-  const change = (next: Partial<Away>) => setAway({ ...away, ...next });
   return (
     <Paper withBorder p="md">
       <Stack>
-        <Group justify="space-between">
-          <Title order={2} size="h4">{t("Out of office")}</Title>
-          <Switch label={t("Send automatic replies")} checked={away.enabled ?? false} onChange={(e) => change({ enabled: e.currentTarget.checked })} />
-        </Group>
-        {away.enabled && (
-          <>
-            <Group>
-              <TextInput type="date" label={t("First day")} description={t("Leave blank to start now")} value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
-              <TextInput type="date" label={t("Last day")} description={t("Leave blank for no end date")} value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
-            </Group>
-            <TextInput label={t("Subject")} description={t("Leave blank to use the original subject")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
-            <Textarea label={apart ? t("Reply to colleagues") : t("Reply text")} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
-            <Checkbox label={t("Reply only to colleagues")} checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
-            {!away.colleagues_only && (
-              <Checkbox label={t("Different reply for external senders")} checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
-            )}
-            {apart && !away.colleagues_only && (
-              <Textarea label={t("Reply to external senders")} autosize minRows={4} value={away.outside ?? ""} onChange={(e) => change({ outside: e.currentTarget.value })} />
-            )}
-            <Text size="sm" c="dimmed">{t("Each sender gets at most one reply a day. Mailing lists and automated senders get none.")}</Text>
-          </>
-        )}
+        <AwayFields before={props.before} away={away} set={setAway} />
         <ProblemAlert error={save.error} />
         <Group><Button loading={props.busy} onClick={() => save.mutate(away)}>{t("Save")}</Button></Group>
       </Stack>
@@ -95,7 +77,38 @@ function AwayForm(props: { before: Away; busy: boolean; save: (away: Away) => Pr
   );
 }
 
-function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[]) => Promise<unknown> }) {
+export function AwayFields({ before, away, set }: { before: Away; away: Away; set: (away: Away) => void }) {
+  const [apart, setApart] = useDraft(Boolean(before.outside));
+  const change = (next: Partial<Away>) => set({ ...away, ...next });
+  return (
+    <>
+      <Group justify="space-between">
+        <Title order={2} size="h4">{t("Out of office")}</Title>
+        <Switch label={t("Send automatic replies")} checked={away.enabled ?? false} onChange={(e) => change({ enabled: e.currentTarget.checked })} />
+      </Group>
+      {away.enabled && (
+        <>
+          <Group>
+            <TextInput type="date" label={t("First day")} description={t("Leave blank to start now")} value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
+            <TextInput type="date" label={t("Last day")} description={t("Leave blank for no end date")} value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
+          </Group>
+          <TextInput label={t("Subject")} description={t("Leave blank to use the original subject")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
+          <Textarea label={apart ? t("Reply to colleagues") : t("Reply text")} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
+          <Checkbox label={t("Reply only to colleagues")} checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
+          {!away.colleagues_only && (
+            <Checkbox label={t("Different reply for external senders")} checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
+          )}
+          {apart && !away.colleagues_only && (
+            <Textarea label={t("Reply to external senders")} autosize minRows={4} value={away.outside ?? ""} onChange={(e) => change({ outside: e.currentTarget.value })} />
+          )}
+          <Text size="sm" c="dimmed">{t("Each sender gets at most one reply a day. Mailing lists and automated senders get none.")}</Text>
+        </>
+      )}
+    </>
+  );
+}
+
+export function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[]) => Promise<unknown> }) {
   const [opened, setOpened] = useState<number | null>(null);
   const { rules } = props;
   const put = async (at: number, rule: Rule | null) => {

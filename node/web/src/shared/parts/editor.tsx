@@ -13,7 +13,7 @@ import { type Section, Sections } from "./form";
 const STICKY_FOOTER = { position: "sticky", bottom: 0, zIndex: 3, margin: "-0.5rem -1rem -1rem", padding: "0.5rem 1rem 1rem", background: "var(--mantine-color-body)" } as const;
 
 /** Stores the sections in turn, unless one of them blocks saving. Resolves to `false` if the user cancels. */
-async function saveSections(sections: Section[]): Promise<boolean> {
+export async function saveSections(sections: Section[]): Promise<boolean> {
   const blocker = sections.find((section) => section.blocker)?.blocker;
   if (blocker) throw new Problem(0, "invalid", blocker);
   for (const section of sections) {

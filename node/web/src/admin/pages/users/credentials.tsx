@@ -2,6 +2,7 @@ import { Group, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 
 import { api, type Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { AppPasswords } from "../../../shared/parts/app-passwords";
 import { Certificates } from "../../../shared/parts/certificates";
 import { Loaded } from "../../../shared/parts/feedback";
@@ -16,18 +17,18 @@ export function Credentials({ user }: { user: Schemas["UserView"] }) {
       {(found) => (
         <>
           <Stack gap="xs">
-            <Title order={3} size="h5">Two-factor authentication</Title>
+            <Title order={2} size="h5">{t("Two-factor authentication")}</Title>
             <Group justify="space-between">
-              <Text size="sm">{found.totp ? `Enabled. Recovery codes left: ${found.recovery_codes}.` : "Not enabled. Only the user can enable it."}</Text>
+              <Text size="sm">{found.totp ? t("Enabled. Recovery codes left: {n}.", { n: found.recovery_codes }) : t("Not enabled. Only the user can enable it.")}</Text>
               {found.totp && (
-                <RemoveButton label="Turn off" what={`two-factor authentication for ${user.name}`} onRemoved={() => undefined}
-                  consequence="Do this if the user has lost the authenticator and has no recovery codes. The password alone will then be enough to sign in to webmail and the admin console."
+                <RemoveButton label={t("Turn off")} what={t("two-factor authentication for {name}", { name: user.name })} onRemoved={() => undefined}
+                  consequence={t("Do this if the user has lost the authenticator and has no recovery codes. The password alone will then be enough to sign in to webmail and the admin console.")}
                   remove={() => api("delete", "/users/{id}/totp", { at })} />
               )}
             </Group>
           </Stack>
           <Stack gap="xs">
-            <Title order={3} size="h5">App passwords</Title>
+            <Title order={2} size="h5">{t("App passwords")}</Title>
             <AppPasswords passwords={found.app_passwords} login={user.mail || user.name}
               make={({ name, services }) => api("post", "/users/{id}/app-passwords", { at, body: { name, services } })}
               revoke={(credential) => api("delete", "/users/{id}/app-passwords/{credential}", { at: { ...at, credential } })} />
@@ -44,7 +45,7 @@ function UserCertificates({ user }: { user: Schemas["UserView"] }) {
   const found = useQuery({ queryKey: ["users", user.id, "certificates"], queryFn: () => api("get", "/users/{id}/certificates", { at }) });
   return (
     <Stack gap="xs">
-      <Title order={3} size="h5">Certificates</Title>
+      <Title order={2} size="h5">{t("Certificates")}</Title>
       <Loaded query={found}>
         {(certificates) => (
           <Certificates certificates={certificates} add={({ certificate, label }) => api("post", "/users/{id}/certificates", { at, body: { certificate, label } })}

@@ -5,6 +5,7 @@ import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { escapeFormulas, saveText } from "../../../shared/format";
+import { plural, said, t } from "../../../shared/language";
 import { Empty, ProblemAlert } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
 
@@ -23,18 +24,19 @@ const SIZE = 50;
 const MOST = 100;
 
 const STATES: Record<Row["state"], [string, string]> = {
-  new: ["new", "blue"],
-  made: ["created", "green"],
-  exists: ["already present", "gray"],
-  bad: ["invalid", "red"],
+  new: [t("new|import line"), "blue"],
+  made: [t("created|import line"), "green"],
+  exists: [t("already present"), "gray"],
+  bad: [t("invalid"), "red"],
 };
 
-const KINDS: [Row["kind"], string][] = [["user", "users"], ["group", "groups"], ["alias", "aliases"]];
+const KINDS: Record<Row["kind"], string> = { user: t("user"), group: t("group"), alias: t("alias") };
 
 /** Such as "2 users, 1 group". */
 function counted(rows: Row[]): string {
-  const counts = KINDS.map(([kind, many]) => [rows.filter((row) => row.kind === kind).length, kind, many] as const);
-  return counts.filter(([count]) => count > 0).map(([count, one, many]) => `${count} ${count === 1 ? one : many}`).join(", ") || "0 users";
+  const [users, groups, aliases] = ["user", "group", "alias"].map((kind) => rows.filter((row) => row.kind === kind).length);
+  const parts = [plural(users, "{n} user", "{n} users"), plural(groups, "{n} group", "{n} groups"), plural(aliases, "{n} alias", "{n} aliases")];
+  return parts.filter((_, at) => [users, groups, aliases][at] > 0).join(", ") || parts[0];
 }
 
 /** What becomes of each line, and making the users in steps: a break in between is gone on from. */
@@ -65,7 +67,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
   const passwords = rows.filter((row) => row.password);
   const unsaved = passwords.length > 0 && !saved;
   useBlocker({
-    shouldBlockFn: () => (unsaved || make.isPending) && !window.confirm(unsaved ? "The generated passwords have not been downloaded and cannot be shown again. Leave anyway?" : "The import is still running. Leave anyway?"),
+    shouldBlockFn: () => (unsaved || make.isPending) && !window.confirm(unsaved ? t("The generated passwords have not been downloaded and cannot be shown again. Leave anyway?") : t("The import is still running. Leave anyway?")),
     enableBeforeUnload: () => unsaved || make.isPending,
   });
   const save = () => {
@@ -79,22 +81,22 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
     <Stack>
       {(make.isPending || done.size > 0) && (
         <div>
-          <Progress value={all ? (done.size / all) * 100 : 100} aria-label="Import progress" />
-          <Text size="sm" c="dimmed" mt={4} role="status" className="number">{done.size} of {all} lines processed</Text>
+          <Progress value={all ? (done.size / all) * 100 : 100} aria-label={t("Import progress")} />
+          <Text size="sm" c="dimmed" mt={4} role="status" className="number">{t("{done} of {total} lines processed", { done: done.size, total: all })}</Text>
         </div>
       )}
       <ProblemAlert error={make.error} />
-      {ended && <Alert color="green" variant="light" role="status" title={`${counted(made)} ${made.length === 1 ? "was" : "were"} created`} />}
+      {ended && <Alert color="green" variant="light" role="status" title={plural(made.length, "{accounts} was created", "{accounts} were created", { accounts: counted(made) })} />}
       {passwords.length > 0 && (
-        <Alert color="yellow" variant="light" title="Download the generated passwords now">
-          <Text size="sm" mb="xs">The passwords cannot be retrieved after you leave this page. Give them to the users, then delete the file.</Text>
-          <Button variant="default" onClick={save}>{saved ? "Download again" : `Download names and passwords (${passwords.length})`}</Button>
+        <Alert color="yellow" variant="light" title={t("Download the generated passwords now")}>
+          <Text size="sm" mb="xs">{t("The passwords cannot be retrieved after you leave this page. Give them to the users, then delete the file.")}</Text>
+          <Button variant="default" onClick={save}>{saved ? t("Download again") : t("Download names and passwords ({n})", { n: passwords.length })}</Button>
         </Alert>
       )}
       {!ended && (
         <Group>
           <Button onClick={() => make.mutate()} loading={make.isPending} disabled={waiting.length === 0 || props.undecided}>
-            {waiting.length === 0 ? "Nothing to import" : `Create ${counted(rows.filter((row) => row.state === "new"))}`}
+            {waiting.length === 0 ? t("Nothing to import") : t("Create {accounts}", { accounts: counted(rows.filter((row) => row.state === "new")) })}
           </Button>
         </Group>
       )}
@@ -111,25 +113,25 @@ function Rows({ rows }: { rows: Row[] }) {
   // a choice that no line has any more shows all
   const chosen = states.find((state) => state === shown);
   const found = chosen ? rows.filter((row) => row.state === chosen) : rows;
-  if (rows.length === 0) return <Empty title="The file has no data after the header line" />;
+  if (rows.length === 0) return <Empty title={t("The file has no data after the header line")} />;
   return (
     <Stack>
       {states.length > 1 && (
         <Chip.Group value={chosen ?? "all"} onChange={(value) => { setShown(value); setPage(1); }}>
-          <Group gap="xs" role="radiogroup" aria-label="Filter by status">
-            <Chip value="all">All {rows.length}</Chip>
+          <Group gap="xs" role="radiogroup" aria-label={t("Filter by status")}>
+            <Chip value="all">{t("All {n}", { n: rows.length })}</Chip>
             {states.map((state) => <Chip key={state} value={state}>{`${count(state)} ${STATES[state][0]}`}</Chip>)}
           </Group>
         </Chip.Group>
       )}
-      <Listing label="Lines of the import file" rows={found.slice((page - 1) * SIZE, page * SIZE)} rowKey={(row) => row.line}
+      <Listing label={t("Lines of the import file")} rows={found.slice((page - 1) * SIZE, page * SIZE)} rowKey={(row) => row.line}
         columns={[
-          { title: "Name", cell: (row) => row.name || "—" },
-          { title: "Full name", cell: (row) => row.display_name || "—" },
-          ...(rows.some((row) => row.kind !== "user") ? [{ title: "Type", cell: (row: Row) => row.kind }] : []),
-          { title: "Line", cell: (row) => row.line },
-          { title: "Status", cell: (row) => <Badge color={STATES[row.state][1]} variant="light">{STATES[row.state][0]}</Badge> },
-          { title: "Problem", cell: (row) => (row.problem ? sentence(row.problem) : "—") },
+          { title: t("Name"), cell: (row) => row.name || "—" },
+          { title: t("Full name"), cell: (row) => row.display_name || "—" },
+          ...(rows.some((row) => row.kind !== "user") ? [{ title: t("Type"), cell: (row: Row) => KINDS[row.kind] }] : []),
+          { title: t("Line"), cell: (row) => row.line },
+          { title: t("Status"), cell: (row) => <Badge color={STATES[row.state][1]} variant="light">{STATES[row.state][0]}</Badge> },
+          { title: t("Problem"), cell: (row) => (row.problem ? said(sentence(row.problem)) : "—") },
         ]} />
       <Pages total={found.length} size={SIZE} page={page} onPage={setPage} />
     </Stack>

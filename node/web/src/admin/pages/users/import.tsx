@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, Problem, request, type Schemas } from "../../../shared/api/client";
+import { plural, t } from "../../../shared/language";
 import { useDomains } from "../../parts/accounts";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
@@ -22,17 +23,17 @@ ben;Ben Clark;;staff;`;
 const CHARSETS: Record<string, string> = {
   "utf-8": "Unicode (UTF-8)",
   "utf-16le": "Unicode (UTF-16)",
-  "windows-1252": "Windows, Western Europe",
-  "windows-1250": "Windows, Central Europe",
-  "windows-1251": "Windows, Cyrillic",
-  macintosh: "Mac, Western Europe",
-  "x-mac-cyrillic": "Mac, Cyrillic",
-  ibm850: "DOS, Western Europe",
+  "windows-1252": t("Windows, Western Europe"),
+  "windows-1250": t("Windows, Central Europe"),
+  "windows-1251": t("Windows, Cyrillic"),
+  macintosh: t("Mac, Western Europe"),
+  "x-mac-cyrillic": t("Mac, Cyrillic"),
+  ibm850: t("DOS, Western Europe"),
 };
 
 /** The text of a table, whatever it was saved in. */
 async function textOf(file: File, charset?: string): Promise<Schemas["TableText"]> {
-  if (file.size > LARGEST) throw new Problem(0, "large", "The file is larger than 1 MB.", "Split it into several files, and repeat the header line in each.");
+  if (file.size > LARGEST) throw new Problem(0, "large", t("The file is larger than 1 MB."), t("Split it into several files, and repeat the header line in each."));
   return request("post", `/users/import/text${charset ? `?charset=${encodeURIComponent(charset)}` : ""}`, file.slice());
 }
 
@@ -66,15 +67,15 @@ export function ImportPage() {
   };
   const take = (name: string, { tables, notes, disabled }: Schemas["DirectoryTable"]) => {
     setAsking(false);
-    const leftOut = disabled > 0 ? [`${disabled} users were skipped because they are disabled in the directory.`] : [];
+    const leftOut = disabled > 0 ? [plural(disabled, "{n} user was skipped because the account is disabled in the directory.", "{n} users were skipped because they are disabled in the directory.")] : [];
     setFile({ name, tables, at: performance.now(), notes: [...notes, ...leftOut] });
   };
   return (
-    <Page title="Import users" about="Create local users from a CSV file. You see a preview of every line before anything is created."
+    <Page title={t("Import users")} about={t("Create local users from a CSV file. You see a preview of every line before anything is created.")}
       actions={!begun && <>
-        {rights.full && <Button variant="default" onClick={() => setAsking(true)}>From a directory</Button>}
-        <FileButton onChange={(chosen) => void choose(chosen)} inputProps={{ "aria-label": "User import file" }}>
-          {(props) => <Button {...props} variant={file ? "default" : "filled"}>{file ? "Choose another file" : "Choose a file"}</Button>}
+        {rights.full && <Button variant="default" onClick={() => setAsking(true)}>{t("From a directory")}</Button>}
+        <FileButton onChange={(chosen) => void choose(chosen)} inputProps={{ "aria-label": t("User import file") }}>
+          {(props) => <Button {...props} variant={file ? "default" : "filled"}>{file ? t("Choose another file") : t("Choose a file")}</Button>}
         </FileButton>
       </>}>
       <ProblemAlert error={problem} />
@@ -92,11 +93,11 @@ function Saved({ of, read }: { of: NonNullable<Origin["saved"]>; read: (charset:
   return (
     <Stack gap="xs">
       {undecided && (
-        <Alert color="yellow" variant="light" title="The character encoding could not be detected. Select the sample that is spelled correctly.">
+        <Alert color="yellow" variant="light" title={t("The character encoding could not be detected. Select the sample that is spelled correctly.")}>
           <Group>{of.doubt.map((one) => <Button key={one.charset} variant="default" onClick={() => read(one.charset)}>{one.sample}</Button>)}</Group>
         </Alert>
       )}
-      <Select label="Character encoding" description="Select another encoding if names contain wrong characters." allowDeselect={false} maw={420} value={undecided ? null : of.charset} placeholder="not detected"
+      <Select label={t("Character encoding")} description={t("Select another encoding if names contain wrong characters.")} allowDeselect={false} maw={420} value={undecided ? null : of.charset} placeholder={t("not detected")}
         onChange={(value) => value && read(value)} data={Object.entries(known).map(([value, label]) => ({ value, label }))} />
     </Stack>
   );
@@ -106,15 +107,13 @@ function Explanation() {
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
-        <Text>Save a spreadsheet as CSV, or use a user list exported from Microsoft 365, Google Workspace or Exchange. A header line names the columns, in any order:</Text>
+        <Text>{t("Save a spreadsheet as CSV, or use a user list exported from Microsoft 365, Google Workspace or Exchange. A header line names the columns, in any order:")}</Text>
         <Code block className="pre">{EXAMPLE}</Code>
         <Text size="sm">
-          Only Name is required. Other optional columns are Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone and
-          PostalAddress. Separate multiple values in a field with commas. Existing users are skipped, so you can import the same file again.
+          {t("Only Name is required. Other optional columns are Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone and PostalAddress. Separate multiple values in a field with commas. Existing users are skipped, so you can import the same file again.")}
         </Text>
         <Text size="sm">
-          Import groups and aliases in the same way, after their users. You can use a CSV file with a Members or Target column, Kerio's users.cfg, the output of Zimbra's zmprov, or
-          Postfix's aliases and virtual files. Dovecot's passwd-file is also supported.
+          {t("Import groups and aliases in the same way, after their users. You can use a CSV file with a Members or Target column, Kerio's users.cfg, the output of Zimbra's zmprov, or Postfix's aliases and virtual files. Dovecot's passwd-file is also supported.")}
         </Text>
       </Stack>
     </Paper>
@@ -131,12 +130,12 @@ function Tables({ of, onBegin }: { of: Origin; onBegin: () => void }) {
   };
   return (
     <Stack>
-      {of.notes.length > 0 && <Alert color="yellow" variant="light" title="Warnings"><List size="sm">{of.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
+      {of.notes.length > 0 && <Alert color="yellow" variant="light" title={t("Warnings")}><List size="sm">{of.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
       {of.tables.length > 1 && (
-        <Select label="Batch" description="There are too many users for one import. Import each batch separately." allowDeselect={false} maw={420} value={String(part)} onChange={(value) => go(Number(value))}
-          data={of.tables.map((_, at) => ({ value: String(at), label: `${at + 1} of ${of.tables.length}` }))} />
+        <Select label={t("Batch")} description={t("There are too many users for one import. Import each batch separately.")} allowDeselect={false} maw={420} value={String(part)} onChange={(value) => go(Number(value))}
+          data={of.tables.map((_, at) => ({ value: String(at), label: t("{number} of {total}", { number: at + 1, total: of.tables.length }) }))} />
       )}
-      {of.tables.length === 0 && <Empty title="There are no users" />}
+      {of.tables.length === 0 && <Empty title={t("There are no users")} />}
       {of.tables.map((text, at) => seen.includes(at) && (
         <div key={at} hidden={at !== part}><Chosen file={{ name: of.name, text, at: of.at + at }} undecided={(of.saved?.doubt.length ?? 0) > 0} onBegin={onBegin} /></div>
       ))}
@@ -160,26 +159,26 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
   });
   return (
     <Stack>
-      <Text>Users from <b className="wrap">{file.name}</b></Text>
+      <Text className="wrap">{t("Users from {source}", { source: file.name })}</Text>
       <Group align="flex-end">
         {domains.length > 1 && (
-          <Select label="Domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false} disabled={begun}
+          <Select label={t("Domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false} disabled={begun}
             value={domain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setDomain} />
         )}
         {templates.length > 0 && (
-          <Select label="Template" placeholder="none" clearable data={templates.map((one) => ({ value: one.id, label: one.name }))} value={template} onChange={setTemplate} disabled={begun} />
+          <Select label={t("Template")} placeholder={t("none")} clearable data={templates.map((one) => ({ value: one.id, label: one.name }))} value={template} onChange={setTemplate} disabled={begun} />
         )}
       </Group>
-      <Switch label="Generate passwords for users who have none in the file" description="You can download the passwords after the import. Otherwise these users cannot sign in with a password until you set one." checked={generate}
+      <Switch label={t("Generate passwords for users who have none in the file")} description={t("You can download the passwords after the import. Otherwise these users cannot sign in with a password until you set one.")} checked={generate}
         disabled={begun} onChange={(e) => setGenerate(e.currentTarget.checked)} />
-      <Switch label="Create missing groups that are named in the Groups column" checked={groups} disabled={begun} onChange={(e) => setGroups(e.currentTarget.checked)} />
+      <Switch label={t("Create missing groups that are named in the Groups column")} checked={groups} disabled={begun} onChange={(e) => setGroups(e.currentTarget.checked)} />
       <Loaded query={checked}>
         {(report) => (
           <>
             {report.unknown_columns.length > 0 && (
-              <Alert color="yellow" variant="light" title="These unknown columns are ignored">{report.unknown_columns.join(", ")}</Alert>
+              <Alert color="yellow" variant="light" title={t("These unknown columns are ignored")}>{report.unknown_columns.join(", ")}</Alert>
             )}
-            {report.notes.length > 0 && <Alert color="yellow" variant="light" title="Warnings"><List size="sm">{report.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
+            {report.notes.length > 0 && <Alert color="yellow" variant="light" title={t("Warnings")}><List size="sm">{report.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
             <ImportRun key={`${domain}-${template}-${groups}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
           </>
         )}

@@ -3,6 +3,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, Problem, request, type Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 
 /** Longer side of a photo in points, and what the node takes of it in bytes. */
@@ -12,7 +13,7 @@ const LARGEST = 100 * 1024;
 /** Any picture as a small JPEG. */
 async function small(file: File): Promise<Blob> {
   const picture = await createImageBitmap(file).catch(() => {
-    throw new Problem(0, "picture", "The browser cannot read this file as an image.", "Choose a JPEG or PNG file.");
+    throw new Problem(0, "picture", t("The browser cannot read this file as an image."), t("Choose a JPEG or PNG file."));
   });
   const scale = Math.min(1, SIDE / Math.max(picture.width, picture.height));
   const canvas = document.createElement("canvas");
@@ -29,7 +30,7 @@ async function small(file: File): Promise<Blob> {
     const jpeg = await new Promise<Blob | null>((done) => canvas.toBlob(done, "image/jpeg", quality));
     if (jpeg && jpeg.size <= LARGEST) return jpeg;
   }
-  throw new Problem(0, "picture", "The photo cannot be compressed to 100 KB.", "Choose another photo.");
+  throw new Problem(0, "picture", t("The photo cannot be compressed to 100 KB."), t("Choose another photo."));
 }
 
 /** The photo that the address book shows; takes effect at once. */
@@ -48,14 +49,14 @@ export function Photo({ user, readOnly }: { user: Schemas["UserView"]; readOnly:
   return (
     <>
       <Group>
-        <Avatar size="lg" name={user.display_name || user.name} alt={`Photo of ${user.display_name || user.name}`}
+        <Avatar size="lg" name={user.display_name || user.name} alt={t("Photo of {name}", { name: user.display_name || user.name })}
           src={user.has_photo ? `/api/v1/users/${user.id}/photo?of=${shown}` : null} />
         {!readOnly && (
           <FileButton onChange={(file) => file && put.mutate(file)} accept="image/*" inputProps={{ "aria-label": "Photo" }}>
-            {(button) => <Button {...button} variant="default" loading={put.isPending}>{user.has_photo ? "Choose another photo" : "Choose a photo"}</Button>}
+            {(button) => <Button {...button} variant="default" loading={put.isPending}>{user.has_photo ? t("Choose another photo") : t("Choose a photo")}</Button>}
           </FileButton>
         )}
-        {!readOnly && user.has_photo && <Button variant="subtle" color="red" loading={remove.isPending} onClick={() => remove.mutate()}>Remove the photo</Button>}
+        {!readOnly && user.has_photo && <Button variant="subtle" color="red" loading={remove.isPending} onClick={() => remove.mutate()}>{t("Remove the photo")}</Button>}
       </Group>
       <ProblemAlert error={put.error ?? remove.error} />
     </>

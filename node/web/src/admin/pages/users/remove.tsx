@@ -1,7 +1,8 @@
-import { Alert, Radio, Stack, Text } from "@mantine/core";
+import { Alert, Checkbox, Radio, Stack, Text } from "@mantine/core";
 import { useState } from "react";
 
-import { api, type Schemas } from "../../../shared/api/client";
+import { api, Problem, type Schemas } from "../../../shared/api/client";
+import { said, t } from "../../../shared/language";
 import { type Chosen, People } from "../../parts/people";
 import { RemoveButton } from "../../../shared/parts/remove";
 
@@ -11,25 +12,33 @@ type User = Schemas["UserView"];
 export function RemoveUser({ user, onRemoved }: { user: User; onRemoved: () => void }) {
   const [mailbox, setMailbox] = useState("keep");
   const [heir, setHeir] = useState<Chosen[]>([]);
+  const [keepAddresses, setKeepAddresses] = useState(false);
   const remove = async () => {
-    if (mailbox === "move" && heir.length === 0) throw new Error("Select the user who receives the mailbox.");
-    const query = { remove_mailbox: mailbox === "remove", mail_to: mailbox === "move" ? heir[0]?.id : undefined };
+    if (mailbox === "move" && heir.length === 0) throw new Problem(0, "invalid", t("Select the user who receives the mailbox."));
+    const query = mailbox === "move" ? { mail_to: heir[0].id, keep_addresses: keepAddresses } : { remove_mailbox: mailbox === "remove" };
     await api("delete", "/users/{id}", { at: { id: user.id }, query });
   };
   return (
-    <RemoveButton label="Delete user" what={user.mail || user.name} onRemoved={onRemoved} remove={remove}
+    <RemoveButton label={t("Delete user")} what={user.mail || user.name} onRemoved={onRemoved} remove={remove}
       consequence={<Stack>
-        <Text>The user will no longer be able to sign in.</Text>
-        <Radio.Group label="Mailbox" value={mailbox} onChange={setMailbox}>
+        <Text>{t("The user will no longer be able to sign in.")}</Text>
+        <Radio.Group label={t("Mailbox")} value={mailbox} onChange={setMailbox}>
           <Stack gap="xs" mt="xs">
-            <Radio value="keep" label="Retain the mailbox" description="You can read, transfer, export or delete it later under Accounts › Retained mailboxes." />
-            <Radio value="move" label="Transfer the mailbox to another user" description="It becomes a folder with subfolders in that user’s mailbox. The account is deleted when the transfer is complete." />
-            <Radio value="remove" label="Delete the mailbox and all its messages" description="This cannot be undone." />
+            <Radio value="keep" label={t("Retain the mailbox")} description={t("You can read, transfer, export or delete it later under Accounts › Retained mailboxes.")} />
+            <Radio value="move" label={t("Transfer the mailbox to another user")} description={t("It becomes a folder with subfolders in that user’s mailbox. The account is deleted when the transfer is complete.")} />
+            <Radio value="remove" label={t("Delete the mailbox and all its messages")} description={t("This cannot be undone.")} />
           </Stack>
         </Radio.Group>
         {mailbox === "move" && (
-          <People title="Selected user" add="Transfer to" none="No user selected" kinds={["user"]} most={1} self={user.id}
+          <People title={t("Selected user")} add={t("Transfer to")} none={t("No user selected")} kinds={["user"]} most={1} self={user.id}
             people={heir} set={setHeir} readOnly={false} />
+        )}
+        {mailbox === "move" && (
+          <Checkbox label={t("Keep the address as an alias of the recipient")} description={t("This includes the user’s additional addresses.")} checked={keepAddresses}
+            onChange={(e) => setKeepAddresses(e.currentTarget.checked)} />
+        )}
+        {user.mail && !(mailbox === "move" && keepAddresses) && (
+          <Text size="sm">{t("Mail to {address} will no longer reach this mailbox, and the user’s forwarding will end.", { address: user.mail })}</Text>
         )}
       </Stack>} />
   );
@@ -41,11 +50,11 @@ export function Successor({ user }: { user: User }) {
   if (!successor) return null;
   const there = Math.max(0, successor.messages - (user.used_items ?? successor.messages));
   return (
-    <Alert color={successor.problem ? "red" : "blue"} title="This user is being deleted" role="status">
+    <Alert color={successor.problem ? "red" : "blue"} title={t("This user is being deleted")} role="status">
       <Text size="sm">
-        The mailbox is being transferred to the folder “{successor.folder}” of {successor.name}: {there.toLocaleString()} of {successor.messages.toLocaleString()} messages transferred.
+        {t("The mailbox is being transferred to the folder “{folder}” of {name}: {done} of {total} messages transferred.", { folder: successor.folder, name: successor.name, done: there, total: successor.messages })}
       </Text>
-      {successor.problem && <Text size="sm">The transfer is stalled: {successor.problem}</Text>}
+      {successor.problem && <Text size="sm">{t("The transfer is stalled: {problem}", { problem: said(successor.problem) })}</Text>}
     </Alert>
   );
 }

@@ -1,20 +1,21 @@
-import { Alert, List, NumberInput, Progress, Select, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
-import { useQueryClient } from "@tanstack/react-query";
+import { NumberInput, Select, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
 import { useState } from "react";
 
-import { api, Problem, type Schemas } from "../../../shared/api/client";
+import { api, type Schemas } from "../../../shared/api/client";
+import { plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { type Chosen, People } from "../../parts/people";
 import { RIGHTS } from "../../../shared/session";
+import { BulkStatus, useBulkAction } from "./bulk";
 
 type User = Schemas["UserView"];
 type Change = Schemas["UserChange"];
 
-const SAME = "no change";
+const SAME = t("no change");
 
 /** Fields of the person that several have in common. */
 const COMMON: [string, string][] = [
-  ["title", "Job title"], ["department", "Department"], ["company", "Company"], ["office", "Office"], ["phone", "Phone"], ["fax", "Fax"],
+  ["title", t("Job title")], ["department", t("Department")], ["company", t("Company")], ["office", t("Office")], ["phone", t("Phone")], ["fax", t("Fax")],
 ];
 
 /** What the form holds; `null` and empty texts leave everybody as he is. */
@@ -58,77 +59,44 @@ function changeOf(form: Form): Partial<Change> {
 
 /** Changes values of several users, one after the other; whoever was not changed is named with the reason. */
 export function SeveralEditor({ users, close, done }: { users: User[]; close: () => void; done: (ids: string[]) => void }) {
-  const queries = useQueryClient();
   const [form, setForm] = useState(UNTOUCHED);
-  const [left, setLeft] = useState(users);
-  const [failed, setFailed] = useState<{ user: User; problem: Problem }[]>([]);
-  const [tried, setTried] = useState<number | null>(null);
+  const action = useBulkAction(users, done, close);
+  const { left, failed } = action;
   const set = (change: Partial<Form>) => setForm({ ...form, ...change });
   const body = changeOf(form);
-  const busy = tried !== null;
+  const busy = action.tried !== null;
   const save = async () => {
-    if (busy || Object.keys(body).length === 0) return;
-    const failures: typeof failed = [];
-    let cut: Problem | undefined;
-    for (const [at, user] of left.entries()) {
-      setTried(at);
-      try {
-        // without a connection or a session the others would only fail one by one
-        if (cut) throw cut;
-        await api("patch", "/users/{id}", { at: { id: user.id }, body: body as Change });
-      } catch (error) {
-        const problem = error instanceof Problem ? error : new Problem(0, "unknown", String(error));
-        if (problem.status === 0 || problem.status === 401) cut = problem;
-        failures.push({ user, problem });
-      }
-    }
-    const open = new Set(failures.map((one) => one.user.id));
-    done(left.filter((user) => !open.has(user.id)).map((user) => user.id));
-    setTried(null);
-    setFailed(failures);
-    setLeft(failures.map((one) => one.user));
-    if (failures.length === 0) close();
-    // whoever is signed off would be led to the sign-on page, away from what is said here
-    if (!cut) await queries.invalidateQueries();
+    if (Object.keys(body).length > 0) await action.run((user) => api("patch", "/users/{id}", { at: { id: user.id }, body: body as Change }));
   };
+  const failedTitle = users.length > failed.length
+    ? plural(failed.length, "{n} user was not changed; all others were", "{n} users were not changed; all others were")
+    : plural(failed.length, "{n} user was not changed", "{n} users were not changed");
   const yesNo = (label: string, value: string | null, choose: (value: string | null) => void, yes: string, no: string) => (
     <Select label={label} placeholder={SAME} clearable value={value} onChange={choose} data={[{ value: "yes", label: yes }, { value: "no", label: no }]} />
   );
   return (
-    <Editor title={left.length === 1 ? "Edit 1 user" : `Edit ${left.length} users`} opened onClose={() => { if (!busy) close(); }} busy={busy} onSave={() => void save()}
-      save={failed.length > 0 ? "Try again" : "Save"}>
-      <Text size="sm">Fields that you leave empty are not changed.</Text>
+    <Editor title={plural(left.length, "Edit {n} user", "Edit {n} users")} opened onClose={() => { if (!busy) close(); }} busy={busy} onSave={() => void save()}
+      save={failed.length > 0 ? t("Try again") : t("Save")}>
+      <Text size="sm">{t("Fields that you leave empty are not changed.")}</Text>
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
-        {yesNo("Account status", form.enabled, (enabled) => set({ enabled }), "Enabled", "Disabled")}
-        {form.enabled === "no" && <TextInput label="Reason for disabling" value={form.because} onChange={(e) => set({ because: e.currentTarget.value })} />}
-        {yesNo("Global address list", form.published, (published) => set({ published }), "Shown", "Hidden")}
-        {yesNo("Password", form.mustChange, (mustChange) => set({ mustChange }), "Require a change at next sign-in", "Do not require a change")}
-        <Select label="Admin role" placeholder={SAME} clearable data={RIGHTS} value={form.rights} onChange={(rights) => set({ rights })} />
-        <NumberInput label="Mailbox quota (MB)" description="0 means unlimited." placeholder={SAME} value={form.quota} onChange={(quota) => set({ quota })} min={0} />
-        <NumberInput label="Maximum number of messages" description="0 means unlimited." placeholder={SAME} value={form.items} onChange={(items) => set({ items })} min={0} allowDecimal={false} />
+        {yesNo(t("Account status"), form.enabled, (enabled) => set({ enabled }), t("Enabled|account"), t("Disabled"))}
+        {form.enabled === "no" && <TextInput label={t("Reason for disabling")} value={form.because} onChange={(e) => set({ because: e.currentTarget.value })} />}
+        {yesNo(t("Global address list"), form.published, (published) => set({ published }), t("Shown"), t("Hidden"))}
+        {yesNo(t("Password"), form.mustChange, (mustChange) => set({ mustChange }), t("Require a change at next sign-in"), t("Do not require a change"))}
+        <Select label={t("Admin role")} placeholder={SAME} clearable data={RIGHTS} value={form.rights} onChange={(rights) => set({ rights })} />
+        <NumberInput label={t("Mailbox quota (MB)")} description={t("0 means unlimited.")} placeholder={SAME} value={form.quota} onChange={(quota) => set({ quota })} min={0} />
+        <NumberInput label={t("Maximum number of messages")} description={t("0 means unlimited.")} placeholder={SAME} value={form.items} onChange={(items) => set({ items })} min={0} allowDecimal={false} />
         {COMMON.map(([field, label]) => (
           <TextInput key={field} label={label} placeholder={SAME} value={form.person[field] ?? ""}
             onChange={(e) => set({ person: { ...form.person, [field]: e.currentTarget.value } })} />
         ))}
-        <TextInput label="Description" placeholder={SAME} value={form.description} onChange={(e) => set({ description: e.currentTarget.value })} />
+        <TextInput label={t("Description")} placeholder={SAME} value={form.description} onChange={(e) => set({ description: e.currentTarget.value })} />
       </SimpleGrid>
       <Stack>
-        <People title="Groups to join" add="Add to a group" none="No groups selected" kinds={["group"]} people={form.join} set={(join) => set({ join })} readOnly={busy} />
-        <People title="Groups to leave" add="Remove from a group" none="No groups selected" kinds={["group"]} people={form.leave} set={(leave) => set({ leave })} readOnly={busy} />
+        <People title={t("Groups to join")} add={t("Add to a group")} none={t("No groups selected")} kinds={["group"]} people={form.join} set={(join) => set({ join })} readOnly={busy} />
+        <People title={t("Groups to leave")} add={t("Remove from a group")} none={t("No groups selected")} kinds={["group"]} people={form.leave} set={(leave) => set({ leave })} readOnly={busy} />
       </Stack>
-      {failed.length > 0 && !busy && (
-        <Alert color="red" variant="light" role="alert" title={`${failed.length === 1 ? "1 user was" : `${failed.length} users were`} not changed${users.length > failed.length ? "; all others were" : ""}`}>
-          <List size="sm">
-            {failed.map(({ user, problem }) => <List.Item key={user.id}><b>{user.mail || user.name}</b>: {problem.message} {problem.remedy}</List.Item>)}
-          </List>
-        </Alert>
-      )}
-      {busy && (
-        <div>
-          <Progress value={(tried / left.length) * 100} aria-label="Update progress" />
-          <Text size="sm" c="dimmed" mt={4} role="status">{tried} of {left.length} processed</Text>
-        </div>
-      )}
+      <BulkStatus action={action} failedTitle={failedTitle} />
     </Editor>
   );
 }

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, lines } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { useDomains } from "../../parts/accounts";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty, fieldError, Loaded } from "../../../shared/parts/feedback";
@@ -26,20 +27,20 @@ export function TemplatesPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ template?: Template } | null>(null);
   return (
-    <Page title="Templates" about="A template provides default values for new users. Changing it does not affect existing users."
-      actions={rights.full && <Button onClick={() => setOpened({})}>Add a template</Button>}>
+    <Page title={t("Templates")} about={t("A template provides default values for new users. Changing it does not affect existing users.")}
+      actions={rights.full && <Button onClick={() => setOpened({})}>{t("Add a template")}</Button>}>
       <Loaded query={templates}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="There are no templates yet">A template assigns groups, limits and addresses to new users automatically.</Empty>
+            <Empty title={t("There are no templates yet")}>{t("A template assigns groups, limits and addresses to new users automatically.")}</Empty>
           ) : (
-            <Sortable label="Templates" rows={found} rowKey={(one) => one.id} onOpen={(template) => setOpened({ template })}
+            <Sortable label={t("Templates")} rows={found} rowKey={(one) => one.id} onOpen={(template) => setOpened({ template })}
               columns={[
-                { title: "Template", cell: (one) => one.name, by: true },
-                { title: "Groups", cell: (one) => one.group_names.filter(Boolean).join(", ") || "—", by: true },
-                { title: "Mailbox quota", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—"), by: (one) => (one.quota_bytes === 0 ? Number.MAX_SAFE_INTEGER : one.quota_bytes) },
-                { title: "Addresses", cell: (one) => one.addresses.join(", ") || "—" },
-                { title: "Admin role", cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)), by: true },
+                { title: t("Template"), cell: (one) => one.name, by: true },
+                { title: t("Groups"), cell: (one) => one.group_names.filter(Boolean).join(", ") || "—", by: true },
+                { title: t("Mailbox quota"), cell: (one) => (one.quota_bytes === 0 ? t("unlimited") : one.quota_bytes ? bytes(one.quota_bytes) : "—"), by: (one) => (one.quota_bytes === 0 ? Number.MAX_SAFE_INTEGER : one.quota_bytes) },
+                { title: t("Addresses"), cell: (one) => one.addresses.join(", ") || "—" },
+                { title: t("Admin role"), cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)), by: true },
               ]} />
           )
         }
@@ -78,29 +79,29 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
     },
   });
   return (
-    <Editor title={before?.name ?? "Add a template"} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before?.name ?? t("Add a template")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton label="Delete template" what={before.name} consequence="Users who were created from this template are not affected." onRemoved={close}
+        <RemoveButton label={t("Delete template")} what={before.name} consequence={t("Users who were created from this template are not affected.")} onRemoved={close}
           remove={() => api("delete", "/templates/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <TextInput label="Name" required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} data-autofocus />
-        <TextInput label="Description" description="This description is copied to new users." value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)}
+        <TextInput label={t("Name")} required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} data-autofocus />
+        <TextInput label={t("Description")} description={t("This description is copied to new users.")} value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)}
           error={fieldError(save.error, "description")} />
         {domains.length > 1 && (
-          <Select label="Restrict to domain" placeholder="any domain" clearable value={domain} onChange={setDomain} disabled={readOnly}
+          <Select label={t("Restrict to domain")} placeholder={t("any domain")} clearable value={domain} onChange={setDomain} disabled={readOnly}
             data={domains.map((one) => ({ value: one.id, label: one.name }))} />
         )}
-        <GroupChoice label="Groups" description="New users are added to these local groups." groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
-        <Textarea label="Additional addresses" description="One pattern per line, using {name}, {given} and {surname}. Example: {given}.{surname}" value={addresses} readOnly={readOnly}
+        <GroupChoice label={t("Groups")} description={t("New users are added to these local groups.")} groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
+        <Textarea label={t("Additional addresses")} description={t("One pattern per line, using {name}, {given} and {surname}. Example: {given}.{surname}")} value={addresses} readOnly={readOnly}
           autosize minRows={1} onChange={(e) => setAddresses(e.currentTarget.value)} error={fieldError(save.error, "addresses")} autoCapitalize="none" spellCheck={false} />
-        <NumberInput label="Mailbox quota (MB)" description="0 means unlimited." placeholder="default" value={quota} onChange={setQuota} min={0} readOnly={readOnly} />
-        <NumberInput label="Maximum number of messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
-        <NumberInput label="Maximum outgoing message size (MB)" placeholder="default" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
-        <Switch label="Restrict mail to the user’s own domain" description="The user cannot send mail to other domains or receive mail from them." checked={inside} disabled={readOnly}
+        <NumberInput label={t("Mailbox quota (MB)")} description={t("0 means unlimited.")} placeholder={t("default")} value={quota} onChange={setQuota} min={0} readOnly={readOnly} />
+        <NumberInput label={t("Maximum number of messages")} placeholder={t("unlimited")} value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
+        <NumberInput label={t("Maximum outgoing message size (MB)")} placeholder={t("default")} value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
+        <Switch label={t("Restrict mail to the user’s own domain")} description={t("The user cannot send mail to other domains or receive mail from them.")} checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
-        <Select label="Admin role" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
+        <Select label={t("Admin role")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
       </Stack>
     </Editor>

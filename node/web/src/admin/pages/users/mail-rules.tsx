@@ -1,0 +1,78 @@
+// A user's forwarding, out-of-office reply and mail rules, as an administrator edits them.
+
+import { Fieldset, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+
+import { AwayFields, CustomScriptAlert, RuleList } from "../../../shared/account/sorting";
+import { api, type Schemas } from "../../../shared/api/client";
+import { lines } from "../../../shared/format";
+import { t } from "../../../shared/language";
+import { Loaded } from "../../../shared/parts/feedback";
+import { useDraft, useSection } from "../../../shared/parts/form";
+
+type Rule = Schemas["UserRule"];
+type View = Schemas["UserRulesView"];
+
+/** Forwarding is stored as a first rule that forwards every message and lets the other rules run. The user sees it among the rules in webmail. */
+interface Parts {
+  forwardTo: string[];
+  rules: Rule[];
+  away: Schemas["Away"];
+}
+
+function isForwarding(rule: Rule): boolean {
+  const forwardsOnly = (rule.actions ?? []).every((action) => action.do === "forward");
+  return forwardsOnly && !rule.conditions?.length && Boolean(rule.go_on) && !rule.disabled && !rule.even_junk;
+}
+
+function split({ rules: { rules = [], away = {} } }: View): Parts {
+  const [first, ...others] = rules;
+  if (!first || !isForwarding(first)) return { forwardTo: [], rules, away };
+  return { forwardTo: (first.actions ?? []).flatMap((action) => (action.do === "forward" ? [action.with] : [])), rules: others, away };
+}
+
+function join({ forwardTo, rules, away }: Parts): Schemas["UserRules"] {
+  const forwarding: Rule = { name: t("Forwarding"), go_on: true, actions: forwardTo.map((address) => ({ do: "forward", with: address })) };
+  return { rules: forwardTo.length > 0 ? [forwarding, ...rules] : rules, away };
+}
+
+/** Stores some parts. The others are read again first, because the user may have changed them in the meantime. */
+function useSaveParts(id: string) {
+  const queries = useQueryClient();
+  return useMutation({
+    mutationFn: async (parts: Partial<Parts>) => {
+      const current = split(await api("get", "/users/{id}/rules", { at: { id } }));
+      return api("put", "/users/{id}/rules", { at: { id }, body: join({ ...current, ...parts }) });
+    },
+    onSuccess: (saved) => queries.setQueryData(["users", id, "rules"], saved),
+  });
+}
+
+export function MailRules({ id, readOnly }: { id: string; readOnly: boolean }) {
+  const query = useQuery({ queryKey: ["users", id, "rules"], queryFn: () => api("get", "/users/{id}/rules", { at: { id } }), gcTime: 0 });
+  return <Loaded query={query}>{(view) => <Fieldset variant="unstyled" disabled={readOnly} miw={0}><Form id={id} view={view} /></Fieldset>}</Loaded>;
+}
+
+function Form({ id, view }: { id: string; view: View }) {
+  const stored = split(view);
+  const [forwardTo, setForwardTo, forwardingChanged] = useDraft(stored.forwardTo.join(", "));
+  const [away, setAway, awayChanged] = useDraft(stored.away);
+  const saveFields = useSaveParts(id);
+  const saveRules = useSaveParts(id);
+  useSection(forwardingChanged || awayChanged, () => saveFields.mutateAsync({ ...(forwardingChanged && { forwardTo: lines(forwardTo) }), ...(awayChanged && { away }) }));
+  return (
+    <Stack gap="lg">
+      <CustomScriptAlert view={view} />
+      <Paper withBorder p="md">
+        <Stack gap="xs">
+          <Title order={2} size="h4">{t("Forwarding")}</Title>
+          <TextInput label={t("Forward a copy to")} description={t("Enter full addresses, separated by commas. Leave this field empty to turn forwarding off.")}
+            value={forwardTo} onChange={(e) => setForwardTo(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
+          <Text size="sm" c="dimmed">{t("The messages also stay in the mailbox, and spam is not forwarded. The user can see and change this in webmail.")}</Text>
+        </Stack>
+      </Paper>
+      <Paper withBorder p="md"><Stack><AwayFields before={stored.away} away={away} set={setAway} /></Stack></Paper>
+      <RuleList rules={stored.rules} busy={saveRules.isPending} error={saveRules.error} reset={saveRules.reset} save={(rules) => saveRules.mutateAsync({ rules })} />
+    </Stack>
+  );
+}

@@ -1,0 +1,227 @@
+// The list of users and the page of a user. Each test checks the effect through the API or by delivering mail.
+import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { createInterface } from "node:readline";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+
+const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
+const PASSWORD = need("POSTHOUSE_PASSWORD");
+const RUN = Date.now().toString(36);
+const HEADERS = { "x-posthouse-request": "1" };
+
+let browser, admin, page;
+before(async () => {
+  browser = await launch();
+  admin = await open(browser, URL);
+  page = admin.page;
+  await signOn(page, URL, "admin", PASSWORD);
+  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+});
+after(async () => {
+  try {
+    await finish(admin);
+  } finally {
+    await browser.close();
+  }
+});
+
+async function api(method, path, data) {
+  const response = await admin.context.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: HEADERS });
+  assert.ok(response.ok(), `${method} ${path}: ${await response.text()}`);
+  return response.status() === 204 ? undefined : response.json();
+}
+
+/** Waits for something that the server does in the background. */
+async function until(what, condition) {
+  for (const deadline = Date.now() + 20_000; !(await condition()); ) {
+    assert.ok(Date.now() < deadline, what);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+}
+
+async function deliver(to, lineCount = 1) {
+  const [host, port] = need("POSTHOUSE_SMTP").split(":");
+  const socket = connect(Number(port), host);
+  const message = `From: sender@remote.example\r\nTo: ${to}\r\nSubject: Test\r\n\r\n${`${"x".repeat(98)}\r\n`.repeat(lineCount)}.`;
+  const commands = ["HELO remote.example", "MAIL FROM:<sender@remote.example>", `RCPT TO:<${to}>`, "DATA", message];
+  for await (const reply of createInterface({ input: socket })) {
+    assert.match(reply, /^[23]/);
+    if (commands.length === 0) break;
+    socket.write(`${commands.shift()}\r\n`);
+  }
+  socket.destroy();
+}
+
+const addUser = (name, fields) => api("POST", "/users", { name: `${name}-${RUN}`, ...fields });
+const receives = (user, count) => until(`${user.name} has ${count} messages`, async () => (await api("GET", `/users/${user.id}`)).used_items === count);
+const button = (name) => page.getByRole("button", { name, exact: true });
+const openTab = (name) => page.getByRole("tab", { name, exact: true }).click();
+const search = (text) => page.getByPlaceholder("Search name, address, phone").fill(text);
+
+async function openUser(user, tab) {
+  await page.goto(`${URL}/admin/users/${user.id}?tab=${tab}`);
+  await page.getByRole("heading", { name: user.name, level: 1 }).waitFor();
+}
+
+async function save() {
+  await button("Save").click();
+  await page.getByText("All changes have been saved.").waitFor();
+}
+
+test("a new user gets a group and a generated password that satisfies the policy", async () => {
+  const name = `dora-${RUN}`;
+  const group = await api("POST", "/groups", { name: `sales-${RUN}` });
+  await api("PUT", "/settings/auth.password.min_length", { value: 40 });
+  await api("PUT", "/settings/auth.password.classes", { value: 4 });
+  await go(page, "Users");
+  await button("Add a user").click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Username").fill(name);
+  await button("Generate password").click();
+  await button("Copy").waitFor();
+  const password = await dialog.getByLabel("Password", { exact: true }).inputValue();
+  await dialog.getByRole("combobox", { name: "Groups" }).fill(group.name);
+  await page.getByRole("option", { name: group.name }).click();
+  await dialog.getByLabel("Full name").click();
+  await assertAccessible(page);
+  await shot(page, "users-add");
+  await button("Save").click();
+  await dialog.waitFor({ state: "hidden" });
+  assert.deepEqual((await api("GET", `/groups/${group.id}`)).members.map((member) => member.name), [name]);
+  const other = await browser.newContext({ ignoreHTTPSErrors: true });
+  assert.equal((await other.request.post(`${URL}/api/v1/session`, { data: { name, password }, headers: HEADERS })).status(), 200);
+  await other.close();
+  await api("PUT", "/settings/auth.password.min_length", { value: 10 });
+  await api("PUT", "/settings/auth.password.classes", { value: 1 });
+});
+
+test("an administrator sets forwarding and out of office, and the user's rules stay", async () => {
+  const [user, colleague] = [await addUser("emil"), await addUser("fay")];
+  const rulesPath = `/users/${user.id}/rules`;
+  await openUser(user, "forwarding");
+  await page.getByLabel("Forward a copy to").fill(colleague.mail);
+  await page.getByRole("switch", { name: "Send automatic replies" }).click();
+  await page.getByLabel("Reply text").fill("Back on Monday.");
+  await api("PUT", rulesPath, { rules: [{ name: "Added meanwhile", actions: [{ do: "flag" }] }] });
+  await save();
+  await assertAccessible(page);
+  await shot(page, "user-forwarding");
+  const { away, rules } = (await api("GET", rulesPath)).rules;
+  assert.deepEqual([away.enabled, away.text, rules.map((rule) => rule.name)], [true, "Back on Monday.", ["Forwarding", "Added meanwhile"]]);
+  // The reply is turned off, because it would be addressed to an external domain.
+  await page.getByRole("switch", { name: "Send automatic replies" }).click();
+  await save();
+  await deliver(user.mail);
+  await Promise.all([receives(user, 1), receives(colleague, 1)]);
+
+  await page.getByLabel("Forward a copy to").fill("");
+  await save();
+  assert.deepEqual((await api("GET", rulesPath)).rules.rules.map((rule) => rule.name), ["Added meanwhile"]);
+});
+
+test("input on any tab survives a change of tabs, and leaving the page asks first", async () => {
+  const user = await addUser("gil");
+  const groups = page.getByRole("link", { name: "Groups", exact: true });
+  await openUser(user, "sign-in");
+  await page.getByLabel("Password", { exact: true }).fill("not saved yet 12");
+  await openTab("Account");
+  await page.getByText("Unsaved changes").waitFor();
+  const asked = page.waitForEvent("dialog").then((question) => question.dismiss());
+  await groups.click();
+  await asked;
+  await openTab("Sign-in");
+  assert.equal(await page.getByLabel("Password", { exact: true }).inputValue(), "not saved yet 12");
+  await button("Discard").click();
+  await page.getByText("Unsaved changes").waitFor({ state: "hidden" });
+  await groups.click();
+  await page.getByRole("heading", { name: "Groups", level: 1 }).waitFor();
+  assert.equal((await api("GET", `/users/${user.id}`)).has_password, false);
+});
+
+test("the list is sorted by mailbox size and by quota usage, and Back returns to it", async () => {
+  const [large, full] = [await addUser("size-large", { quota_bytes: 10_000_000 }), await addUser("size-full", { quota_bytes: 100_000 })];
+  await deliver(large.mail, 2000);
+  await deliver(full.mail, 920);
+  await Promise.all([receives(large, 1), receives(full, 1)]);
+  await go(page, "Users");
+  await search("size-");
+  const firstRow = page.locator("tbody tr").first();
+  for (const [column, first] of [["Mailbox size", large], ["Quota", full]]) {
+    await button(column).click();
+    await button(column).click();
+    await page.locator('[aria-busy="false"] tbody tr').first().getByText(first.mail).waitFor();
+  }
+  assert.match(await firstRow.getByRole("progressbar").getAttribute("aria-valuenow"), /^9\d$/);
+  await assertAccessible(page);
+  await shot(page, "users-usage");
+  await button(full.name).click();
+  await openTab("Rights and limits");
+  await page.getByLabel("Mailbox quota (MB)").fill("1");
+  await save();
+  await page.getByText(/^\d% of 1\.0 MB$/).waitFor();
+  await page.goBack();
+  await page.getByRole("columnheader", { name: "Quota" }).and(page.locator('[aria-sort="descending"]')).waitFor();
+  assert.equal(await page.getByPlaceholder("Search name, address, phone").inputValue(), "size-");
+});
+
+test("the address of a deleted user can stay as an alias of the recipient", async () => {
+  const [leaver, manager] = [await addUser("hana"), await addUser("ivo")];
+  await deliver(leaver.mail);
+  await receives(leaver, 1);
+  await openUser(leaver, "account");
+  await button("Delete user").click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Transfer the mailbox to another user").check();
+  await dialog.getByLabel("Transfer to").fill(manager.name);
+  await page.getByRole("option", { name: manager.name }).click();
+  await dialog.getByLabel("Keep the address as an alias of the recipient").check();
+  await assertAccessible(page);
+  await shot(page, "user-delete");
+  await dialog.getByRole("button", { name: "Delete user" }).click();
+  await page.getByRole("heading", { name: "Users", level: 1 }).waitFor();
+  await until("the account is deleted", async () => (await api("GET", `/users?search=${leaver.name}`)).total === 0);
+  await deliver(leaver.mail);
+  await receives(manager, 2);
+  await page.goto(`${URL}/admin/users/${leaver.id}`);
+  await page.getByText("This user does not exist").waitFor();
+});
+
+test("selected users are deleted together, and their mailboxes are retained", async () => {
+  for (const name of ["temp-a", "temp-b"]) await addUser(name);
+  await page.goto(`${URL}/admin/users`);
+  await search("temp-");
+  await page.getByText("2 entries", { exact: true }).waitFor();
+  await page.getByRole("checkbox", { name: "Select all on this page" }).check();
+  await button("Delete selected").click();
+  await page.getByRole("dialog", { name: "Delete 2 users?" }).waitFor();
+  await assertAccessible(page);
+  await shot(page, "users-delete");
+  await button("Delete users").click();
+  await page.getByText("Nothing matches").waitFor();
+  assert.equal((await api("GET", `/retained-mailboxes?search=${RUN}`)).items.filter((one) => one.name.startsWith("temp-")).length, 2);
+});
+
+test("every tab is accessible, fits a phone and has Save in sight", async () => {
+  const user = await addUser("jo", { password: PASSWORD, quota_bytes: 1 << 30 });
+  const other = await browser.newContext({ ignoreHTTPSErrors: true });
+  await other.request.post(`${URL}/api/v1/session`, { data: { name: user.name, password: PASSWORD }, headers: HEADERS });
+  await openUser(user, "sessions");
+  await page.getByRole("tabpanel").getByRole("row").nth(1).waitFor();
+  await other.close();
+  for (const name of await page.getByRole("tablist", { name: "User settings" }).getByRole("tab").allInnerTexts()) {
+    await page.setViewportSize(DESK);
+    await openTab(name);
+    await page.getByRole("tabpanel", { name, exact: true }).waitFor();
+    await loaded(page);
+    await assertAccessible(page);
+    await shot(page, `user-tab-${name}`);
+    await page.setViewportSize(PHONE);
+    await page.locator('[role="tablist"][aria-label="User settings"][aria-orientation="horizontal"]').waitFor();
+    await assertFits(page);
+    const { y, height } = await button("Save").boundingBox();
+    assert.ok(y >= 0 && y + height <= PHONE.height, `Save is out of sight on the tab ${name}`);
+  }
+  await shot(page, "user-phone");
+});
