@@ -3,6 +3,7 @@ import { useMutation } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { said, t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { DeadTargets } from "../parts/dead-targets";
@@ -15,12 +16,12 @@ export function CheckPage() {
     check.mutate();
   };
   return (
-    <Page title="Address lookup" about="Find out where mail for an address is delivered, and through which users, groups, aliases and patterns.">
+    <Page title={t("Address lookup")} about={t("Find out where mail for an address is delivered, and through which users, groups, aliases and patterns.")}>
       <form onSubmit={submit}>
         <Group align="flex-end">
-          <TextInput label="Address" value={address} onChange={(e) => setAddress(e.currentTarget.value)} required withAsterisk={false}
+          <TextInput label={t("Address")} value={address} onChange={(e) => setAddress(e.currentTarget.value)} required withAsterisk={false}
             flex={1} miw={180} maw={420} autoCapitalize="none" spellCheck={false} />
-          <Button type="submit" loading={check.isPending}>Look up</Button>
+          <Button type="submit" loading={check.isPending}>{t("Look up")}</Button>
         </Group>
       </form>
       <ProblemAlert error={check.error} />
@@ -31,31 +32,31 @@ export function CheckPage() {
 
 function Outcome({ found }: { found: Schemas["ResolutionView"] }) {
   const [color, title] = found.accepted
-    ? ["green", "Mail for this address is accepted."]
+    ? ["green", t("Mail for this address is accepted.")]
     : found.local_domain
-      ? ["red", "This address does not exist. Mail for it is rejected."]
-      : ["blue", "This address is in an external domain. Mail for it is sent to another server."];
+      ? ["red", t("This address does not exist. Mail for it is rejected.")]
+      : ["blue", t("This address is in an external domain. Mail for it is sent to another server.")];
   return (
     <Stack role="status">
-      <Alert color={color} variant="light" title={title}>{found.limit}</Alert>
+      <Alert color={color} variant="light" title={title}>{found.limit && said(found.limit)}</Alert>
       <DeadTargets targets={found.removed_users} />
       {found.targets.length > 0 && (
         <Paper withBorder p="md">
-          <Title order={2} size="h5" mb="xs">Final recipients</Title>
+          <Title order={2} size="h5" mb="xs">{t("Final recipients")}</Title>
           <List>
             {found.targets.map((target) => (
-              <List.Item key={target.address}>{target.address} {!target.user && <Text span c="dimmed">(external)</Text>}</List.Item>
+              <List.Item key={target.address}>{target.address} {!target.user && <Text span c="dimmed">{t("(external)")}</Text>}</List.Item>
             ))}
           </List>
         </Paper>
       )}
       {found.steps.length > 0 && (
         <Paper withBorder p="md">
-          <Title order={2} size="h5" mb="md">Resolution steps</Title>
+          <Title order={2} size="h5" mb="md">{t("Resolution steps")}</Title>
           <Timeline active={found.steps.length} bulletSize={14} lineWidth={2}>
             {found.steps.map((step, index) => (
               <Timeline.Item key={`${index}-${step.address}`} title={<span className="wrap">{step.address}</span>}>
-                <Text size="sm" c="dimmed" className="wrap">{step.found}</Text>
+                <Text size="sm" c="dimmed" className="wrap">{said(step.found)}</Text>
               </Timeline.Item>
             ))}
           </Timeline>

@@ -4,11 +4,13 @@ import { type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { bytes, when } from "../../shared/format";
+import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { Sortable } from "../parts/sortable";
+import { midnight } from "./archive/parts";
 
 type Event = Schemas["MessageEvent"];
 
@@ -17,63 +19,91 @@ const COLORS: Record<string, string> = {
   sorted: "blue", discarded: "gray", corrected: "blue",
 };
 
-/** Display names of the event types whose API value is not the usual term. */
-const EVENT_LABELS: Record<string, string> = { refused: "rejected", postponed: "temporarily rejected", sorted: "filed by rule", corrected: "reclassified" };
+/** The display names of the event types. Some API values are not the usual term. */
+const EVENT_LABELS: Record<string, string> = {
+  accepted: t("accepted|message"), delivered: t("delivered"), sent: t("sent|message"), refused: t("rejected"), failed: t("failed|delivery"), deferred: t("deferred"),
+  postponed: t("temporarily rejected"), sorted: t("filed by rule"), discarded: t("discarded"), corrected: t("reclassified"),
+};
 const eventLabel = (what?: string) => EVENT_LABELS[what ?? ""] ?? what ?? "";
+
+const LIMIT = 100;
 
 export function MessagesPage() {
   const [typed, setTyped] = useState("");
   const [search, setSearch] = useState("");
   const [what, setWhat] = useState<string | null>(null);
   const [junk, setJunk] = useState(false);
+  const [first, setFirst] = useState("");
+  const [last, setLast] = useState("");
+  const [since, before] = [midnight(first), midnight(last, 1)];
+  const isReversed = since !== undefined && before !== undefined && before <= since;
   const messages = useQuery({
-    queryKey: ["messages", search, what, junk],
-    queryFn: () => api("get", "/messages", { query: { text: search, what: what ?? undefined, junk, limit: 100 } }),
+    queryKey: ["messages", search, what, junk, since, before],
+    queryFn: () => api("get", "/messages", { query: { text: search, what: what ?? undefined, junk, since, before, limit: LIMIT } }),
+    enabled: !isReversed,
   });
   const [opened, setOpened] = useState<Event[] | null>(null);
   const find = (event: FormEvent) => {
     event.preventDefault();
+    if (typed.trim() === search && !isReversed) void messages.refetch();
     setSearch(typed.trim());
-    void messages.refetch();
   };
   return (
-    <Page title="Message tracking" about="Trace any message from the last 30 days across all nodes, including rejected messages.">
+    <Page title={t("Message tracking")} about={t("Trace any message from the last 30 days across all nodes, including rejected messages.")}>
       <form onSubmit={find}>
-        <Group align="flex-end">
-          <TextInput type="search" label="Address, domain, host or ID" placeholder="anna@example.com or @example.com" value={typed} flex="1 1 16rem" maw={420}
-            onChange={(e) => setTyped(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
-          <Select label="Event" placeholder="any" clearable data={Object.keys(COLORS).map((value) => ({ value, label: eventLabel(value) }))} value={what} onChange={setWhat} w={160} />
-          <Checkbox label="Spam only" checked={junk} onChange={(e) => setJunk(e.currentTarget.checked)} mb={8} />
-          <Button type="submit" loading={messages.isFetching}>Search</Button>
-        </Group>
+        <Stack gap="sm">
+          <Group align="flex-end">
+            <TextInput type="search" label={t("Sender, recipient or subject")} description={t("Enter any part, or a whole client IP address or ID from the logs.")} value={typed} flex="1 1 12rem" maw={520}
+              onChange={(e) => setTyped(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
+            <Button type="submit" loading={messages.isFetching}>{t("Search")}</Button>
+          </Group>
+          <Group align="flex-start">
+            <TextInput type="date" label={t("Start date")} value={first} onChange={(e) => setFirst(e.currentTarget.value)} w={160} />
+            <TextInput type="date" label={t("End date")} value={last} onChange={(e) => setLast(e.currentTarget.value)} w={160} error={isReversed && t("The end date is before the start date.")} />
+            <Select label={t("Event|tracking")} placeholder={t("any|event")} clearable data={Object.keys(COLORS).map((value) => ({ value, label: eventLabel(value) }))} value={what} onChange={setWhat} w={184} />
+            <Checkbox label={t("Spam only")} checked={junk} onChange={(e) => setJunk(e.currentTarget.checked)} mt={33} />
+          </Group>
+        </Stack>
       </form>
-      <Loaded query={messages}>
-        {(found) => {
-          const groups = together(found.items);
-          return (
-            <Stack>
-              {found.silent.length > 0 && (
-                <Alert color="yellow" variant="light" title="The results may be incomplete">These nodes did not respond: {found.silent.join(", ")}.</Alert>
-              )}
-              {groups.length === 0 ? (
-                <Empty title="No messages found">Messages that never reached this server are not listed. Ask the sender to check for a bounce or to look at the sending server’s log.</Empty>
-              ) : (
-                <Sortable label="Messages" rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={setOpened}
-                  columns={[
-                    { title: "Subject", cell: (group) => group.find((one) => one.subject)?.subject || "(no subject)", by: true },
-                    { title: "From", cell: (group) => group[0]?.from || group[0]?.host || "delivery report", by: true },
-                    { title: "To", cell: (group) => people(group), by: true },
-                    { title: "Time", cell: (group) => when(group[0]?.at ?? 0), by: (group) => group[0]?.at },
-                    { title: "Status", cell: (group) => <Outcome events={group} /> },
-                  ]} />
-              )}
-            </Stack>
-          );
-        }}
-      </Loaded>
+      {!isReversed && <Loaded query={messages}>{(found) => <Results found={found} onOpen={setOpened} />}</Loaded>}
       {opened && <MessageDialog events={opened} close={() => setOpened(null)} />}
     </Page>
   );
+}
+
+function Results({ found: { items, silent, partial = [] }, onOpen }: { found: Schemas["MessageList"]; onOpen: (events: Event[]) => void }) {
+  const groups = together(items);
+  return (
+    <Stack>
+      {silent.length + partial.length > 0 && (
+        <Alert color="yellow" variant="light" title={t("The results may be incomplete")}>
+          {silent.length > 0 && <div>{t("These nodes did not respond: {nodes}.", { nodes: silent.join(", ") })}</div>}
+          {partial.length > 0 && <div>{t("These nodes answered only in part: {nodes}. A node with an older version finds only whole addresses and IDs.", { nodes: partial.join(", ") })}</div>}
+        </Alert>
+      )}
+      {groups.length === 0 ? (
+        <Empty title={t("No messages found")}>{t("No tracked message matches this search. Try a shorter text, other dates or fewer filters. Mail that was rejected before its content was sent has no subject, so search for its sender.")}</Empty>
+      ) : (
+        <Sortable label={t("Messages")} rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={onOpen}
+          columns={[
+            { title: t("Subject"), cell: subjectOf, by: true },
+            { title: t("From"), cell: (group) => group[0]?.from || group[0]?.host || t("delivery report"), by: true },
+            { title: t("To"), cell: (group) => people(group), by: true },
+            { title: t("Time"), cell: (group) => when(group[0]?.at ?? 0), by: (group) => group[0]?.at },
+            { title: t("Status"), cell: (group) => <Outcome events={group} /> },
+          ]} />
+      )}
+      {groups.length >= LIMIT && <Text size="sm" c="dimmed">{t("Only the newest {limit} messages are shown. Narrow the search or set an end date to see older ones.", { limit: LIMIT })}</Text>}
+    </Stack>
+  );
+}
+
+const subjectOf = (events: Event[]) => events.find((one) => one.subject)?.subject || t("(no subject)");
+
+function details(event: Event): string {
+  const from = [event.from || t("<> (delivery report)"), event.host, event.user && t("authenticated as {user}", { user: event.user })].filter(Boolean).join(", ");
+  const text = t("{time} on {node}; from {from} to {to}", { time: when(event.at ?? 0), node: event.node ?? "", from, to: (event.to ?? []).join(", ") });
+  return event.size ? `${text}; ${bytes(event.size)}` : text;
 }
 
 function together(events: Event[]): Event[][] {
@@ -84,7 +114,7 @@ function together(events: Event[]): Event[][] {
 
 function people(group: Event[]): string {
   const [first, ...others] = group[0]?.to ?? [];
-  return others.length > 0 ? `${first} and ${others.length} more` : (first ?? "—");
+  return others.length > 0 ? t("{addresses} and {n} more", { addresses: first ?? "", n: others.length }) : (first ?? "—");
 }
 
 function Outcome({ events }: { events: Event[] }) {
@@ -92,7 +122,7 @@ function Outcome({ events }: { events: Event[] }) {
   const event = events.filter((one) => one.what !== "corrected").pop();
   if (!event) return null;
   const junk = ["accepted", "sorted", "delivered"].includes(event.what ?? "") && (last("sorted") ?? last("accepted"))?.junk;
-  return <Badge variant="light" color={junk ? "yellow" : COLORS[event.what ?? ""]}>{junk ? "in Junk" : eventLabel(event.what)}</Badge>;
+  return <Badge variant="light" color={junk ? "yellow" : COLORS[event.what ?? ""]}>{junk ? t("in Junk") : eventLabel(event.what)}</Badge>;
 }
 
 function MessageDialog({ events, close }: { events: Event[]; close: () => void }) {
@@ -100,21 +130,18 @@ function MessageDialog({ events, close }: { events: Event[]; close: () => void }
   const judged = events.filter((event) => event.by).pop();
   const rights = useRights();
   return (
-    <Editor title={first?.subject || "(no subject)"} opened onClose={close} keep>
+    <Editor title={subjectOf(events)} opened onClose={close} keep>
       <Timeline active={events.length} bulletSize={14}>
         {events.map((event, at) => (
-          <Timeline.Item key={at} title={`${eventLabel(event.what)}${event.junk ? " (Junk folder)" : ""}`} color={COLORS[event.what ?? ""]}>
-            <Text size="sm" className="wrap">{event.text}</Text>
-            <Text size="sm" c="dimmed" className="wrap">
-              {when(event.at ?? 0)} on {event.node}; from {event.from || "<> (delivery report)"}{event.host && `, ${event.host}`}{event.user && `, authenticated as ${event.user}`} to {(event.to ?? []).join(", ")}
-              {event.size ? `; ${bytes(event.size)}` : ""}
-            </Text>
+          <Timeline.Item key={at} title={event.junk ? t("{event} (Junk folder)", { event: eventLabel(event.what) }) : eventLabel(event.what)} color={COLORS[event.what ?? ""]}>
+            <Text size="sm" className="wrap">{said(event.text ?? "")}</Text>
+            <Text size="sm" c="dimmed" className="wrap">{details(event)}</Text>
           </Timeline.Item>
         ))}
       </Timeline>
       {judged && <Why event={judged} />}
       {judged && rights.full && !judged.user && !(judged.what === "refused" && ["virus", "attachment"].includes(judged.cause ?? "")) && <Wrong event={judged} />}
-      <Text size="sm" c="dimmed">ID in the logs: {first?.id}</Text>
+      <Text size="sm" c="dimmed">{t("ID in the logs: {id}", { id: first?.id ?? "" })}</Text>
     </Editor>
   );
 }
@@ -122,14 +149,14 @@ function MessageDialog({ events, close }: { events: Event[]; close: () => void }
 function Why({ event }: { event: Event }) {
   return (
     <Stack gap="xs">
-      <Text fw={600}>{event.by}</Text>
+      <Text fw={600}>{said(event.by ?? "")}</Text>
       <Table.ScrollContainer minWidth={300}>
-        <Table aria-label="Matching spam rules">
+        <Table aria-label={t("Matching spam rules")}>
           <Table.Tbody>
             {(event.because ?? []).map((reason) => (
-              <Table.Tr key={reason.name}><Table.Td className="number" w={60}>{points(reason.points)}</Table.Td><Table.Td>{reason.text}</Table.Td></Table.Tr>
+              <Table.Tr key={reason.name}><Table.Td className="number" w={60}>{points(reason.points)}</Table.Td><Table.Td>{said(reason.text ?? "")}</Table.Td></Table.Tr>
             ))}
-            <Table.Tr><Table.Td className="number" fw={700}>{points(event.points)}</Table.Td><Table.Td fw={700}>Total spam score</Table.Td></Table.Tr>
+            <Table.Tr><Table.Td className="number" fw={700}>{points(event.points)}</Table.Td><Table.Td fw={700}>{t("Total spam score")}</Table.Td></Table.Tr>
           </Table.Tbody>
         </Table>
       </Table.ScrollContainer>
@@ -159,12 +186,12 @@ function Wrong({ event }: { event: Event }) {
   return (
     <Stack gap="xs">
       <ProblemAlert error={learn.error ?? allow.error} />
-      {!done && <Group><Button variant="default" loading={learn.isPending} onClick={() => learn.mutate()}>Report as {spam ? "spam" : "not spam"}</Button></Group>}
-      {done && <Alert color={done.problem ? "yellow" : "green"} variant="light" title={done.problem || `The spam filter has been trained with this message as ${spam ? "spam" : "not spam"}.`} />}
-      {done && !spam && !done.author && <Text size="sm">The sender is not offered for the allow list, because it is not authenticated or an entry would not have changed the result.</Text>}
+      {!done && <Group><Button variant="default" loading={learn.isPending} onClick={() => learn.mutate()}>{spam ? t("Report as spam") : t("Report as not spam")}</Button></Group>}
+      {done && <Alert color={done.problem ? "yellow" : "green"} variant="light" title={said(done.problem) || (spam ? t("The spam filter has been trained with this message as spam.") : t("The spam filter has been trained with this message as not spam."))} />}
+      {done && !spam && !done.author && <Text size="sm">{t("The sender is not offered for the allow list, because it is not authenticated or an entry would not have changed the result.")}</Text>}
       {done?.author && (allow.isSuccess
-        ? <Alert color="green" variant="light" title={`${done.author} has been added to the allow list. The entry applies only to authenticated mail from that address.`} />
-        : <Group><Button variant="default" loading={allow.isPending} onClick={() => allow.mutate(done)}>Add {done.author} to the allow list</Button></Group>)}
+        ? <Alert color="green" variant="light" title={t("{address} has been added to the allow list. The entry applies only to authenticated mail from that address.", { address: done.author })} />
+        : <Group><Button variant="default" loading={allow.isPending} onClick={() => allow.mutate(done)}>{t("Add {address} to the allow list", { address: done.author })}</Button></Group>)}
     </Stack>
   );
 }

@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { saveText } from "../../shared/format";
 import { useDomains } from "../parts/accounts";
+import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Loaded } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
@@ -14,9 +15,9 @@ type DnsRecord = Schemas["DnsRecordView"];
 
 const STATES: Record<string, [string, string]> = {
   right: ["green", "OK"],
-  missing: ["red", "missing"],
-  wrong: ["red", "incorrect"],
-  unknown: ["gray", "no response"],
+  missing: ["red", t("missing|record")],
+  wrong: ["red", t("incorrect")],
+  unknown: ["gray", t("no response|DNS")],
 };
 
 /** The mechanism that a record belongs to, by its type and name. The first match applies. */
@@ -28,7 +29,7 @@ const MECHANISMS: [RegExp, string][] = [
   [/^TXT [^_]/, "SPF"],
   [/^TLSA /, "DANE"],
   [/^PTR /, "Reverse DNS"],
-  [/^(SRV |TXT _ca(l|rd)davs\.|CNAME autoconfig\.)/, "Autodiscovery"],
+  [/^(SRV |TXT _ca(l|rd)davs\.|CNAME autoconfig\.)/, t("Autodiscovery")],
 ];
 
 /** Returns a title such as "DMARC: TXT _dmarc.example.com". MX and address records are known by their type alone. */
@@ -42,7 +43,7 @@ export function RecordsPage() {
   const domains = useDomains();
   const [chosen, setChosen] = useState<string | null>(null);
   return (
-    <Page title="DNS records" about="A domain needs an MX record to receive mail, and SPF, DKIM and DMARC records so that other servers trust its mail. Create these records at the domain’s DNS provider.">
+    <Page title={t("DNS records")} about={t("A domain needs an MX record to receive mail, and SPF, DKIM and DMARC records so that other servers trust its mail. Create these records at the domain’s DNS provider.")}>
       <Loaded query={domains}>
         {(found) => {
           const domain = found.find((one) => one.id === chosen) ?? found.find((one) => one.primary) ?? found[0];
@@ -50,7 +51,7 @@ export function RecordsPage() {
           return (
             <Stack>
               {found.length > 1 && (
-                <Select label="Domain" maw={320} data={found.map((one) => ({ value: one.id, label: one.name }))} value={domain.id} onChange={setChosen} allowDeselect={false} />
+                <Select label={t("Domain")} maw={320} data={found.map((one) => ({ value: one.id, label: one.name }))} value={domain.id} onChange={setChosen} allowDeselect={false} />
               )}
               <Records id={domain.id} domain={domain.name} />
             </Stack>
@@ -71,17 +72,17 @@ function Records({ id, domain }: { id: string; domain: string }) {
         return (
           <Stack>
             <Group justify="space-between">
-              <Text fw={600} role="status">{open === 0 ? "All required records are correct." : `${open} of ${items.filter((one) => one.needed).length} required records need attention.`}</Text>
+              <Text fw={600} role="status">{open === 0 ? t("All required records are correct.") : t("{open} of {total} required records need attention.", { open, total: items.filter((one) => one.needed).length })}</Text>
               <Group>
-                <Button variant="default" onClick={() => saveText(`${domain}.zone`, zone(items))}>Download zone file</Button>
-                <Button variant="default" loading={records.isFetching} onClick={() => records.refetch()}>Check again</Button>
+                <Button variant="default" onClick={() => saveText(`${domain}.zone`, zone(items))}>{t("Download zone file")}</Button>
+                <Button variant="default" loading={records.isFetching} onClick={() => records.refetch()}>{t("Check again")}</Button>
               </Group>
             </Group>
-            <Listing label="DNS records" rows={items} rowKey={(one) => `${one.kind} ${one.name}`} onOpen={setOpened}
+            <Listing label={t("DNS records")} rows={items} rowKey={(one) => `${one.kind} ${one.name}`} onOpen={setOpened}
               columns={[
-                { title: "Record", cell: recordTitle },
-                { title: "Status", cell: (one) => <State record={one} /> },
-                { title: "Description", cell: (one) => one.text },
+                { title: t("Record|DNS"), cell: recordTitle },
+                { title: t("Status"), cell: (one) => <State record={one} /> },
+                { title: t("Description"), cell: (one) => said(one.text) },
               ]} />
             {opened && <RecordDialog record={opened} close={() => setOpened(null)} />}
           </Stack>
@@ -93,25 +94,25 @@ function Records({ id, domain }: { id: string; domain: string }) {
 
 function State({ record }: { record: DnsRecord }) {
   const [color, text] = STATES[record.state] ?? ["gray", record.state];
-  return <Badge variant="light" color={record.needed || record.state !== "missing" ? color : "yellow"}>{record.needed || record.state !== "missing" ? text : "missing (optional)"}</Badge>;
+  return <Badge variant="light" color={record.needed || record.state !== "missing" ? color : "yellow"}>{record.needed || record.state !== "missing" ? text : t("missing (optional)")}</Badge>;
 }
 
 function RecordDialog({ record, close }: { record: DnsRecord; close: () => void }) {
   return (
     <Editor title={recordTitle(record)} opened onClose={close}>
-      <Text>{record.text}</Text>
+      <Text>{said(record.text)}</Text>
       {record.value ? (
         <Stack gap={4}>
-          <Group justify="space-between"><Text size="sm" fw={600}>Expected value</Text><Copy text={record.value} /></Group>
+          <Group justify="space-between"><Text size="sm" fw={600}>{t("Expected value")}</Text><Copy text={record.value} /></Group>
           <Code block className="wrap">{record.value}</Code>
-          {record.value.length > 255 && <Text size="sm" c="dimmed">Some DNS providers require values longer than 255 characters to be split into quoted strings: &quot;first&quot; &quot;second&quot;.</Text>}
+          {record.value.length > 255 && <Text size="sm" c="dimmed">{t("Some DNS providers require values longer than 255 characters to be split into quoted strings: \"first\" \"second\".")}</Text>}
         </Stack>
       ) : (
-        <Text>Enter the server’s public IP address. Your Internet provider can tell you what it is.</Text>
+        <Text>{t("Enter the server’s public IP address. Your Internet provider can tell you what it is.")}</Text>
       )}
       <Stack gap={4}>
-        <Text size="sm" fw={600}>Current value in DNS</Text>
-        {record.found.length === 0 ? <Text>No record was found.</Text> : record.found.map((one) => <Code key={one} block className="wrap">{one}</Code>)}
+        <Text size="sm" fw={600}>{t("Current value in DNS")}</Text>
+        {record.found.length === 0 ? <Text>{t("No record was found.")}</Text> : record.found.map((one) => <Code key={one} block className="wrap">{one}</Code>)}
       </Stack>
     </Editor>
   );
@@ -120,7 +121,7 @@ function RecordDialog({ record, close }: { record: DnsRecord; close: () => void 
 function Copy({ text }: { text: string }) {
   return (
     <CopyButton value={text}>
-      {({ copied, copy }) => <Button size="compact-sm" variant="default" onClick={copy}>{copied ? "Copied" : "Copy"}</Button>}
+      {({ copied, copy }) => <Button size="compact-sm" variant="default" onClick={copy}>{copied ? t("Copied") : t("Copy")}</Button>}
     </CopyButton>
   );
 }

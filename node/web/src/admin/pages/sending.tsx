@@ -3,6 +3,7 @@ import { useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
+import { t } from "../../shared/language";
 import { Loaded } from "../../shared/parts/feedback";
 import { confirmDiscard } from "../../shared/parts/form";
 import { Page } from "../../shared/parts/page";
@@ -13,11 +14,11 @@ export function SendingPage() {
   const domains = useDomains();
   const [chosen, setChosen] = useState<string | null>(null);
   return (
-    <Page title="Outbound mail" about="Outbound mail is delivered directly to the MX hosts of the recipient’s domain. Use a smart host if your provider blocks port 25 or other servers do not trust your IP address.">
+    <Page title={t("Outbound mail")} about={t("Outbound mail is delivered directly to the MX hosts of the recipient’s domain. Use a smart host if your provider blocks port 25 or other servers do not trust your IP address.")}>
       <Paper withBorder p="md">
         <Stack>
-          <Title order={2} size="h4">Smart host (relay)</Title>
-          <RelayForm of="all" without="mail is delivered directly to the recipients’ MX hosts" load={() => api("get", "/relay")} save={(body) => api("put", "/relay", { body })}
+          <Title order={2} size="h4">{t("Smart host (relay)")}</Title>
+          <RelayForm of="all" without={t("mail is delivered directly to the recipients’ MX hosts")} load={() => api("get", "/relay")} save={(body) => api("put", "/relay", { body })}
             test={(recipient) => api("post", "/relay/test", { body: { recipient } })} />
         </Stack>
       </Paper>
@@ -28,14 +29,14 @@ export function SendingPage() {
           return (
             <Paper withBorder p="md">
               <Stack>
-                <Title order={2} size="h4">Routing per domain</Title>
-                <Select label="Domain" maw={320} value={id} allowDeselect={false} data={found.map((one) => ({ value: one.id, label: one.name }))} onChange={(next) => next !== id && confirmDiscard() && setChosen(next)} />
-                <Text fw={600}>Smart host for senders in this domain</Text>
-                <RelayForm key={`relay ${id}`} of={id} without="the setting above applies" load={() => api("get", "/domains/{id}/relay", { at: { id } })}
+                <Title order={2} size="h4">{t("Routing per domain")}</Title>
+                <Select label={t("Domain")} maw={320} value={id} allowDeselect={false} data={found.map((one) => ({ value: one.id, label: one.name }))} onChange={(next) => next !== id && confirmDiscard() && setChosen(next)} />
+                <Text fw={600}>{t("Smart host for senders in this domain")}</Text>
+                <RelayForm key={`relay ${id}`} of={id} without={t("the setting above applies")} load={() => api("get", "/domains/{id}/relay", { at: { id } })}
                   save={(body) => api("put", "/domains/{id}/relay", { at: { id }, body })} test={(recipient) => api("post", "/relay/test", { body: { domain: id, recipient } })} />
-                <Text fw={600}>Split-domain server</Text>
-                <Text size="sm">Use this while you migrate from another server. Recipients that do not exist here are verified with that server, and their mail is relayed to it.</Text>
-                <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without="mail for unknown recipients is rejected" load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
+                <Text fw={600}>{t("Split-domain server")}</Text>
+                <Text size="sm">{t("Use this while you migrate from another server. Recipients that do not exist here are verified with that server, and their mail is relayed to it.")}</Text>
+                <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without={t("mail for unknown recipients is rejected")} load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
                   save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body })} />
               </Stack>
             </Paper>

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
+import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { serverInput, ServerFields, Talk } from "./relay";
@@ -20,17 +21,17 @@ export function Pickups({ domains }: { domains: string[] }) {
     <Paper withBorder p="md">
       <Stack>
         <Group justify="space-between">
-          <Title order={2} size="h4">ETRN polling</Title>
-          <Button variant="default" onClick={() => setOpened({})}>Add a server</Button>
+          <Title order={2} size="h4">{t("ETRN polling")}</Title>
+          <Button variant="default" onClick={() => setOpened({})}>{t("Add a server")}</Button>
         </Group>
-        <Text size="sm">Some providers queue your inbound mail until your server requests it with ETRN.</Text>
+        <Text size="sm">{t("Some providers queue your inbound mail until your server requests it with ETRN.")}</Text>
         <Loaded query={pickups}>
           {(found) => found.length === 0 ? null : (
-            <Sortable label="ETRN servers" rows={found} rowKey={(one) => one.id} onOpen={(pickup) => setOpened({ pickup })}
+            <Sortable label={t("ETRN servers")} rows={found} rowKey={(one) => one.id} onOpen={(pickup) => setOpened({ pickup })}
               columns={[
-                { title: "Server", cell: (one) => one.server.host, by: true },
-                { title: "Domains", cell: (one) => one.domains.join(", "), by: true },
-                { title: "Polling", cell: (one) => (one.disabled ? "disabled" : `every ${one.every} min${one.during && `, ${one.during}`}`) },
+                { title: t("Server"), cell: (one) => one.server.host, by: true },
+                { title: t("Domains"), cell: (one) => one.domains.join(", "), by: true },
+                { title: t("Polling"), cell: (one) => (one.disabled ? t("disabled") : [t("every {n} min", { n: one.every }), one.during].filter(Boolean).join(", ")) },
               ]} />
           )}
         </Loaded>
@@ -60,20 +61,20 @@ function PickupEditor({ before, domains, close }: { before?: Pickup; domains: st
   });
   const ask = useMutation({ mutationFn: (id: string) => api("post", "/pickups/{id}/ask", { at: { id } }) });
   return (
-    <Editor title={before?.server.host ?? "Add a server"} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton what={before.server.host} consequence="This server will no longer be polled for mail." onRemoved={close} remove={() => api("delete", "/pickups/{id}", { at: { id: before.id } })} />}>
+    <Editor title={before?.server.host ?? t("Add a server")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={before && <RemoveButton what={before.server.host} consequence={t("This server will no longer be polled for mail.")} onRemoved={close} remove={() => api("delete", "/pickups/{id}", { at: { id: before.id } })} />}>
       <ServerFields value={server} found={before?.server} error={save.error} onChange={setServer} />
-      <Textarea label="Domains to request mail for" description="One per line" required autosize minRows={2} value={wanted} error={fieldError(save.error, "domains")} onChange={(e) => setWanted(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
+      <Textarea label={t("Domains to request mail for")} description={t("One per line")} required autosize minRows={2} value={wanted} error={fieldError(save.error, "domains")} onChange={(e) => setWanted(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
       <Group align="flex-start" grow>
-        <NumberInput label="Polling interval" suffix=" min" min={1} max={1440} value={every} error={fieldError(save.error, "every")} onChange={setEvery} />
-        <Select label="Schedule" placeholder="Always" clearable data={(times.data?.items ?? []).map((one) => one.name)} value={during || null} error={fieldError(save.error, "during")} onChange={(value) => setDuring(value ?? "")} />
+        <NumberInput label={t("Polling interval")} suffix=" min" min={1} max={1440} value={every} error={fieldError(save.error, "every")} onChange={setEvery} />
+        <Select label={t("Schedule")} placeholder={t("Always")} clearable data={(times.data?.items ?? []).map((one) => one.name)} value={during || null} error={fieldError(save.error, "during")} onChange={(value) => setDuring(value ?? "")} />
       </Group>
-      <Switch label="Enabled" checked={!disabled} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
+      <Switch label={t("Enabled")} checked={!disabled} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
       {before && (
         <>
-          <Group><Button variant="default" loading={ask.isPending} onClick={() => ask.mutate(before.id)}>Poll now</Button></Group>
+          <Group><Button variant="default" loading={ask.isPending} onClick={() => ask.mutate(before.id)}>{t("Poll now")}</Button></Group>
           <ProblemAlert error={ask.error} />
-          {ask.data && <Talk tried={ask.data} good="The server accepted the ETRN request" bad="The ETRN request failed" />}
+          {ask.data && <Talk tried={ask.data} good={t("The server accepted the ETRN request")} bad={t("The ETRN request failed")} />}
         </>
       )}
     </Editor>

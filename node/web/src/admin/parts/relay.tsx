@@ -3,6 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import type { Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { useUnsavedWarning } from "../../shared/parts/form";
 
@@ -11,14 +12,14 @@ type Input = Schemas["RelayInput"];
 
 const TLS = [
   { value: "starttls", label: "STARTTLS" },
-  { value: "tls", label: "Implicit TLS (SMTPS)" },
-  { value: "none", label: "None (local network only)" },
+  { value: "tls", label: t("Implicit TLS (SMTPS)") },
+  { value: "none", label: t("None (local network only)") },
 ];
 
 const DKIM: { value: Relay["dkim"]; label: string }[] = [
-  { value: "rsa", label: "RSA only (recommended)" },
-  { value: "both", label: "RSA and Ed25519" },
-  { value: "none", label: "None (the smart host signs the mail)" },
+  { value: "rsa", label: t("RSA only (recommended)") },
+  { value: "both", label: t("RSA and Ed25519") },
+  { value: "none", label: t("None (the smart host signs the mail)") },
 ];
 
 /** What a server's fields begin with. The password is never shown. */
@@ -34,21 +35,21 @@ export function ServerFields(props: { value: Input; found?: Relay; without?: str
   return (
     <>
       <Group align="flex-start" grow preventGrowOverflow={false}>
-        <TextInput {...plain} label="Server" description={props.without && `If empty, ${props.without}.`} required={!props.without} value={value.host} error={fieldError(error, "host")}
+        <TextInput {...plain} label={t("Server")} description={props.without && t("If empty, {without}.", { without: props.without })} required={!props.without} value={value.host} error={fieldError(error, "host")}
           onChange={(e) => change({ host: e.currentTarget.value })} flex="2 1 14rem" />
-        <NumberInput label="Port" description="If empty, the default is used." min={1} max={65535} value={value.port ?? ""} readOnly={readOnly} onChange={(port) => change({ port: port === "" ? null : Number(port) })} flex="1 1 8rem" />
+        <NumberInput label={t("Port")} description={t("If empty, the default is used.")} min={1} max={65535} value={value.port ?? ""} readOnly={readOnly} onChange={(port) => change({ port: port === "" ? null : Number(port) })} flex="1 1 8rem" />
       </Group>
       {value.host?.trim() !== "" && (
         <>
-          <Select label="Encryption" data={TLS} value={value.tls} allowDeselect={false} readOnly={readOnly} onChange={(tls) => change({ tls: (tls ?? "starttls") as Input["tls"] })} error={fieldError(error, "tls")} />
+          <Select label={t("Encryption")} data={TLS} value={value.tls} allowDeselect={false} readOnly={readOnly} onChange={(tls) => change({ tls: (tls ?? "starttls") as Input["tls"] })} error={fieldError(error, "tls")} />
           <Group align="flex-start" grow>
-            <TextInput {...plain} label="Username" description="Leave empty for no authentication." value={value.user} onChange={(e) => change({ user: e.currentTarget.value })} autoComplete="off" />
+            <TextInput {...plain} label={t("Username")} description={t("Leave empty for no authentication.")} value={value.user} onChange={(e) => change({ user: e.currentTarget.value })} autoComplete="off" />
             {value.user?.trim() !== "" && !readOnly && (
-              <PasswordInput label="Password" description={props.found?.user ? "Leave empty to keep the current password." : "The password for SMTP authentication."} value={value.password ?? ""} error={fieldError(error, "password")}
+              <PasswordInput label={t("Password")} description={props.found?.user ? t("Leave empty to keep the current password.") : t("The password for SMTP authentication.")} value={value.password ?? ""} error={fieldError(error, "password")}
                 onChange={(e) => change({ password: e.currentTarget.value === "" ? null : e.currentTarget.value })} autoComplete="new-password" />
             )}
           </Group>
-          <Textarea {...plain} label="CA certificates (PEM)" description="Required only if the server's certificate was issued by a CA that the system does not trust." value={value.ca} autosize maxRows={6} onChange={(e) => change({ ca: e.currentTarget.value })} />
+          <Textarea {...plain} label={t("CA certificates (PEM)")} description={t("Required only if the server's certificate was issued by a CA that the system does not trust.")} value={value.ca} autosize maxRows={6} onChange={(e) => change({ ca: e.currentTarget.value })} />
         </>
       )}
     </>
@@ -86,11 +87,11 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
     <Stack>
       <ServerFields value={input} found={found} without={props.without} readOnly={readOnly} error={save.error} onChange={setInput} />
       {input.host?.trim() !== "" && (
-        <Select label="DKIM signatures" description="RSA only leaves Date and Message-ID unsigned, because some smart hosts replace them. Amazon SES rejects mail with two signatures."
+        <Select label={t("DKIM signatures")} description={t("RSA only leaves Date and Message-ID unsigned, because some smart hosts replace them. Amazon SES rejects mail with two signatures.")}
           data={DKIM} value={input.dkim} allowDeselect={false} readOnly={readOnly} onChange={(dkim) => setInput({ ...input, dkim: dkim as Input["dkim"] })} />
       )}
       <ProblemAlert error={save.error} />
-      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>Save</Button>{save.isSuccess && !changed && <Text size="sm" role="status">Saved</Text>}</Group>}
+      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>{t("Save")}</Button>{save.isSuccess && !changed && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
       {found.host && props.test && !readOnly && <Test test={props.test} />}
     </Stack>
   );
@@ -101,7 +102,7 @@ export function Talk({ tried, good, bad }: { tried: Schemas["RelayTest"]; good: 
   return (
     <>
       <Alert variant="light" color={tried.problem ? "red" : "green"} title={tried.problem ? bad : good}>{tried.problem}</Alert>
-      <Code block className="wrap" aria-label="SMTP transcript">{tried.talk.join("\n")}</Code>
+      <Code block className="wrap" aria-label={t("SMTP transcript")}>{tried.talk.join("\n")}</Code>
     </>
   );
 }
@@ -112,11 +113,11 @@ function Test({ test }: { test: (recipient: string) => Promise<Schemas["RelayTes
   return (
     <Stack gap="xs">
       <Group align="flex-end">
-        <TextInput label="External test recipient" description="No message is sent." type="email" value={recipient} onChange={(e) => setRecipient(e.currentTarget.value)} flex="1 1 14rem" maw={360} />
-        <Button variant="default" loading={tried.isPending} disabled={recipient.trim() === ""} onClick={() => tried.mutate()}>Test connection</Button>
+        <TextInput label={t("External test recipient")} description={t("No message is sent.")} type="email" value={recipient} onChange={(e) => setRecipient(e.currentTarget.value)} flex="1 1 14rem" maw={360} />
+        <Button variant="default" loading={tried.isPending} disabled={recipient.trim() === ""} onClick={() => tried.mutate()}>{t("Test connection")}</Button>
       </Group>
       <ProblemAlert error={tried.error} />
-      {tried.data && <Talk tried={tried.data} good="The server accepts mail" bad="The test failed" />}
+      {tried.data && <Talk tried={tried.data} good={t("The server accepts mail")} bad={t("The test failed")} />}
     </Stack>
   );
 }

@@ -2,6 +2,7 @@ import { Button, Group, Stack, Text, Textarea } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import type { Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSection, useUnsavedWarning } from "../../shared/parts/form";
 
@@ -22,10 +23,10 @@ function Form(props: Parameters<typeof ScriptForm>[0] & { found: Script }) {
   const isField = fieldError(save.error, "text");
   return (
     <Stack gap="xs">
-      <Textarea label={props.label} description="This script runs before the users' own rules." autosize minRows={2} maxRows={20} value={text} readOnly={props.readOnly} error={isField} className="script"
+      <Textarea label={props.label} description={t("This script runs before the users' own rules.")} autosize minRows={2} maxRows={20} value={text} readOnly={props.readOnly} error={isField} className="script"
         onChange={(e) => { save.reset(); setText(e.currentTarget.value); }} autoCapitalize="none" spellCheck={false} />
       {!isField && !inDialog && <ProblemAlert error={save.error} />}
-      {!props.readOnly && !inDialog && <Group><Button variant="default" loading={save.isPending} onClick={() => save.mutate()}>Save script</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+      {!props.readOnly && !inDialog && <Group><Button variant="default" loading={save.isPending} onClick={() => save.mutate()}>{t("Save script")}</Button>{save.isSuccess && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
     </Stack>
   );
 }

@@ -5,13 +5,14 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 
 import { api } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { useRights } from "../../../shared/session";
 
 export const DIRECTIONS = [
-  { value: "in", label: "Incoming" },
-  { value: "out", label: "Outgoing" },
-  { value: "internal", label: "Internal" },
-  { value: "relayed", label: "Relayed" },
+  { value: "in", label: t("Incoming") },
+  { value: "out", label: t("Outgoing") },
+  { value: "internal", label: t("Internal") },
+  { value: "relayed", label: t("Relayed") },
 ];
 
 export const directionsInWords = (all: string[]) => DIRECTIONS.filter((one) => all.includes(one.value)).map((one) => one.label).join(", ");

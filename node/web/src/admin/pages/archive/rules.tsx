@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
+import { plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { fieldError, Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
@@ -23,8 +24,12 @@ async function replace<K extends keyof Rules>(kind: K, before?: Rules[K][number]
   return api("put", "/archive/rules", { body: { ...rules, [kind]: after ? [...others, after] : others } });
 }
 
-const mailInWords = (rule: Retention) =>
-  [rule.direction ? `${directionsInWords([rule.direction])} mail` : "Mail", rule.domain ? `in ${rule.domain}` : "in all domains", rule.address && `from or to ${rule.address}`].filter(Boolean).join(" ");
+function mailInWords({ direction, domain, address }: Retention): string {
+  const kinds: Record<string, string> = { in: t("Incoming mail"), out: t("Outgoing mail"), internal: t("Internal mail"), relayed: t("Relayed mail") };
+  const mail = kinds[direction ?? ""] ?? t("Mail|messages");
+  const scope = domain ? t("{mail} in {domain}", { mail, domain }) : t("{mail} in all domains", { mail });
+  return address ? t("{mail} from or to {address}", { mail: scope, address }) : scope;
+}
 
 export function ArchiveRulesPage() {
   const rules = useQuery({ queryKey: ["archive", "rules"], queryFn: () => api("get", "/archive/rules") });
@@ -32,25 +37,25 @@ export function ArchiveRulesPage() {
   const [scope, setScope] = useState<{ one?: Scope } | null>(null);
   const [retention, setRetention] = useState<{ one?: Retention } | null>(null);
   return (
-    <Page title="Rules and legal holds" about="Mail is archived with its envelope as soon as it is accepted. Archived mail cannot be modified, and only retention rules delete it.">
+    <Page title={t("Rules and legal holds")} about={t("Mail is archived with its envelope as soon as it is accepted. Archived mail cannot be modified, and only retention rules delete it.")}>
       <Loaded query={rules}>
         {({ scopes, retention: all }) => (
           <>
-            <Section title="Archiving rules" about="A rule for a specific domain overrides the rule for all domains." add="Add an archiving rule" onAdd={() => setScope({})}>
-              {scopes.length === 0 ? <Text c="dimmed">Nothing is archived.</Text> : (
-                <Listing label="Archiving rules" rows={scopes} rowKey={(one) => one.domain ?? ""} onOpen={full ? (one) => setScope({ one }) : undefined}
+            <Section title={t("Archiving rules")} about={t("A rule for a specific domain overrides the rule for all domains.")} add={t("Add an archiving rule")} onAdd={() => setScope({})}>
+              {scopes.length === 0 ? <Text c="dimmed">{t("Nothing is archived.")}</Text> : (
+                <Listing label={t("Archiving rules")} rows={scopes} rowKey={(one) => one.domain ?? ""} onOpen={full ? (one) => setScope({ one }) : undefined}
                   columns={[
-                    { title: "Domain", cell: (one) => one.domain ?? "All domains" },
-                    { title: "Directions", cell: (one) => directionsInWords(one.directions) || "None" },
+                    { title: t("Domain"), cell: (one) => one.domain ?? t("All domains") },
+                    { title: t("Directions"), cell: (one) => directionsInWords(one.directions) || t("None|directions") },
                   ]} />
               )}
             </Section>
-            <Section title="Retention rules" about="If several rules match, the longest period applies. Mail that matches no rule is kept indefinitely." add="Add a retention rule" onAdd={() => setRetention({})}>
-              {all.length === 0 ? <Text c="dimmed">All archived mail is kept indefinitely.</Text> : (
-                <Listing label="Retention rules" rows={all} rowKey={(one) => all.indexOf(one)} onOpen={full ? (one) => setRetention({ one }) : undefined}
+            <Section title={t("Retention rules")} about={t("If several rules match, the longest period applies. Mail that matches no rule is kept indefinitely.")} add={t("Add a retention rule")} onAdd={() => setRetention({})}>
+              {all.length === 0 ? <Text c="dimmed">{t("All archived mail is kept indefinitely.")}</Text> : (
+                <Listing label={t("Retention rules")} rows={all} rowKey={(one) => all.indexOf(one)} onOpen={full ? (one) => setRetention({ one }) : undefined}
                   columns={[
-                    { title: "Applies to", cell: mailInWords },
-                    { title: "Retention period", cell: (one) => (one.days ? `${one.days} days` : "Unlimited") },
+                    { title: t("Applies to"), cell: mailInWords },
+                    { title: t("Retention period"), cell: (one) => (one.days ? plural(one.days, "{n} day", "{n} days") : t("Unlimited")) },
                   ]} />
               )}
             </Section>
@@ -67,7 +72,7 @@ export function ArchiveRulesPage() {
 
 function DomainChoice({ value, set, error }: { value: string; set: (name: string) => void; error: unknown }) {
   const names = new Set([...useDomainNames(), value].filter(Boolean));
-  return <NativeSelect label="Domain" data={[{ value: "", label: "All domains" }, ...names]} value={value} error={fieldError(error, "domain")} onChange={(e) => set(e.currentTarget.value)} data-autofocus />;
+  return <NativeSelect label={t("Domain")} data={[{ value: "", label: t("All domains") }, ...names]} value={value} error={fieldError(error, "domain")} onChange={(e) => set(e.currentTarget.value)} data-autofocus />;
 }
 
 function ScopeEditor({ before, close }: { before?: Scope; close: () => void }) {
@@ -75,10 +80,10 @@ function ScopeEditor({ before, close }: { before?: Scope; close: () => void }) {
   const [directions, setDirections] = useState(before?.directions ?? DIRECTIONS.map((one) => one.value));
   const save = useSave(() => replace("scopes", before, { domain: domain || null, directions }), close);
   return (
-    <Editor title="Archiving rule" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton label="Delete rule" what={`for ${before.domain ?? "all domains"}`} consequence="Mail that is already archived is not affected." onRemoved={close} remove={() => replace("scopes", before)} />}>
+    <Editor title={t("Archiving rule")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={before && <RemoveButton label={t("Delete rule")} what={t("for {name}", { name: before.domain ?? t("all domains") })} consequence={t("Mail that is already archived is not affected.")} onRemoved={close} remove={() => replace("scopes", before)} />}>
       <DomainChoice value={domain} set={setDomain} error={save.error} />
-      <Checkbox.Group label="Directions" description="Relayed mail goes from an unauthenticated sender to an external recipient, for example from a device or through an alias with an external target." value={directions} onChange={setDirections}>
+      <Checkbox.Group label={t("Directions")} description={t("Relayed mail goes from an unauthenticated sender to an external recipient, for example from a device or through an alias with an external target.")} value={directions} onChange={setDirections}>
         <Group mt="xs">{DIRECTIONS.map((one) => <Checkbox key={one.value} value={one.value} label={one.label} />)}</Group>
       </Checkbox.Group>
     </Editor>
@@ -93,12 +98,12 @@ function RetentionEditor({ before, close }: { before?: Retention; close: () => v
   const rule = { domain: domain || null, address: address.trim() || null, direction: direction || null, days: days === "" ? null : Number(days) };
   const save = useSave(() => replace("retention", before, rule), close);
   return (
-    <Editor title="Retention rule" opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={before && <RemoveButton label="Delete rule" what={`for ${before.domain ?? "all domains"}`} consequence="If a rule with a shorter period matches the same mail, that rule will apply." onRemoved={close} remove={() => replace("retention", before)} />}>
+    <Editor title={t("Retention rule")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={before && <RemoveButton label={t("Delete rule")} what={t("for {name}", { name: before.domain ?? t("all domains") })} consequence={t("If a rule with a shorter period matches the same mail, that rule will apply.")} onRemoved={close} remove={() => replace("retention", before)} />}>
       <DomainChoice value={domain} set={setDomain} error={save.error} />
-      <TextInput label="Address" description="Enter a sender or recipient, or leave empty to match all addresses." value={address} error={fieldError(save.error, "address")} onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" />
-      <NativeSelect label="Direction" data={[{ value: "", label: "Any" }, ...DIRECTIONS]} value={direction} onChange={(e) => setDirection(e.currentTarget.value)} />
-      <NumberInput label="Retention period (days)" description="Older archived mail is permanently deleted within hours. Leave empty to keep mail indefinitely." allowDecimal={false} allowNegative={false} hideControls
+      <TextInput label={t("Address")} description={t("Enter a sender or recipient, or leave empty to match all addresses.")} value={address} error={fieldError(save.error, "address")} onChange={(e) => setAddress(e.currentTarget.value)} autoCapitalize="none" />
+      <NativeSelect label={t("Direction")} data={[{ value: "", label: t("Any") }, ...DIRECTIONS]} value={direction} onChange={(e) => setDirection(e.currentTarget.value)} />
+      <NumberInput label={t("Retention period (days)")} description={t("Older archived mail is permanently deleted within hours. Leave empty to keep mail indefinitely.")} allowDecimal={false} allowNegative={false} hideControls
         value={days} onChange={setDays} error={fieldError(save.error, "days")} />
     </Editor>
   );

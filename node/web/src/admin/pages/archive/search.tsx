@@ -4,6 +4,7 @@ import { type ChangeEvent, type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
@@ -16,7 +17,12 @@ const BLANK = { words: "", subject: "", person: "", sender: "", recipient: "", d
 /** Each request is a line of the audit log: none is made that nobody has asked for. */
 const ONCE = { staleTime: Infinity, gcTime: 0, retry: false, refetchInterval: false } as const;
 
-const subjectOf = (one: Found) => one.subject || "(no subject)";
+const subjectOf = (one: Found) => one.subject || t("(no subject)");
+
+function recipientsOf({ recipients }: Found): string {
+  const addresses = recipients.slice(0, 3).map((to) => to.address).join(", ");
+  return recipients.length > 3 ? t("{addresses} and {n} more", { addresses, n: recipients.length - 3 }) : addresses;
+}
 
 function queryOf({ first, last, ...texts }: typeof BLANK) {
   return { ...texts, since: midnight(first), before: midnight(last, 1) };
@@ -34,20 +40,20 @@ export function ArchiveSearchPage() {
     setAsked({ form, at: Date.now() });
   };
   return (
-    <Page title="Archive search" about="Every search, message view and export is recorded in the audit log under your name. Partial words and addresses also match.">
+    <Page title={t("Archive search")} about={t("Every search, message view and export is recorded in the audit log under your name. Partial words and addresses also match.")}>
       <form onSubmit={search}>
         <Stack>
           <SimpleGrid cols={{ base: 1, xs: 2, md: 4 }}>
-            <TextInput label="Keywords" {...field("words")} />
-            <TextInput label="Subject" {...field("subject")} />
-            <TextInput type="date" label="Start date" {...field("first")} />
-            <TextInput type="date" label="End date" {...field("last")} />
-            <TextInput label="Sender" autoCapitalize="none" {...field("sender")} />
-            <TextInput label="Recipient" autoCapitalize="none" {...field("recipient")} />
-            <TextInput label="Sender or recipient" autoCapitalize="none" {...field("person")} />
-            <NativeSelect label="Direction" data={[{ value: "", label: "Any" }, ...DIRECTIONS]} {...field("direction")} />
+            <TextInput label={t("Keywords")} {...field("words")} />
+            <TextInput label={t("Subject")} {...field("subject")} />
+            <TextInput type="date" label={t("Start date")} {...field("first")} />
+            <TextInput type="date" label={t("End date")} {...field("last")} />
+            <TextInput label={t("Sender")} autoCapitalize="none" {...field("sender")} />
+            <TextInput label={t("Recipient")} autoCapitalize="none" {...field("recipient")} />
+            <TextInput label={t("Sender or recipient")} autoCapitalize="none" {...field("person")} />
+            <NativeSelect label={t("Direction")} data={[{ value: "", label: t("Any") }, ...DIRECTIONS]} {...field("direction")} />
           </SimpleGrid>
-          <Group><Button type="submit">Search</Button></Group>
+          <Group><Button type="submit">{t("Search")}</Button></Group>
         </Stack>
       </form>
       {asked && <Results key={asked.at} query={queryOf(asked.form)} at={asked.at} />}
@@ -71,22 +77,22 @@ function Results({ query, at }: { query: ReturnType<typeof queryOf>; at: number 
         const rows = pages.flatMap((page) => page.items);
         return (
           <>
-            {pages.some((page) => page.damaged > 0) && <Alert color="red" role="alert" title="Some records cannot be read">Ask an administrator to verify the archive.</Alert>}
-            {rows.length === 0 ? <Empty title="Nothing matches" /> : (
+            {pages.some((page) => page.damaged > 0) && <Alert color="red" role="alert" title={t("Some records cannot be read")}>{t("Ask an administrator to verify the archive.")}</Alert>}
+            {rows.length === 0 ? <Empty title={t("Nothing matches")} /> : (
               <>
                 <Group justify="space-between">
-                  <Text role="status">Results: {rows.length}{found.hasNextPage && " (more available)"}</Text>
-                  <Button variant="default" component="a" href={`/api/v1/archive/export?${exported}`} target="_blank" rel="noopener">Export all results</Button>
+                  <Text role="status">{found.hasNextPage ? t("Results: {n} (more available)", { n: rows.length }) : t("Results: {n}", { n: rows.length })}</Text>
+                  <Button variant="default" component="a" href={`/api/v1/archive/export?${exported}`} target="_blank" rel="noopener">{t("Export all results")}</Button>
                 </Group>
-                <Listing label="Archived mail" rows={rows} rowKey={(one) => one.id} onOpen={setOpened}
+                <Listing label={t("Archived mail")} rows={rows} rowKey={(one) => one.id} onOpen={setOpened}
                   columns={[
-                    { title: "Subject", cell: subjectOf },
-                    { title: "Sender", cell: (one) => one.sender || one.author },
-                    { title: "Recipients", cell: ({ recipients }) => recipients.slice(0, 3).map((to) => to.address).join(", ") + (recipients.length > 3 ? ` and ${recipients.length - 3} more` : "") },
-                    { title: "Direction", cell: (one) => directionsInWords(one.directions) },
-                    { title: "Accepted", cell: (one) => when(one.at) },
+                    { title: t("Subject"), cell: subjectOf },
+                    { title: t("Sender"), cell: (one) => one.sender || one.author },
+                    { title: t("Recipients"), cell: recipientsOf },
+                    { title: t("Direction"), cell: (one) => directionsInWords(one.directions) },
+                    { title: t("Accepted"), cell: (one) => when(one.at) },
                   ]} />
-                {found.hasNextPage && <Center><Button variant="default" loading={found.isFetchingNextPage} onClick={() => found.fetchNextPage()}>Show older messages</Button></Center>}
+                {found.hasNextPage && <Center><Button variant="default" loading={found.isFetchingNextPage} onClick={() => found.fetchNextPage()}>{t("Show older messages")}</Button></Center>}
               </>
             )}
             {opened && <Opened one={opened} close={() => setOpened(null)} />}
@@ -101,17 +107,17 @@ function Opened({ one, close }: { one: Found; close: () => void }) {
   const message = useQuery({ ...ONCE, queryKey: ["archive", "message", one.id], queryFn: () => api("get", "/archive/messages/{id}", { at: { id: one.id } }) });
   const reached = ({ address, reached: all }: Found["recipients"][number]) => (all.join() === address || all.length === 0 ? address : `${address} → ${all.join(", ")}`);
   const facts = [
-    ["Accepted", `${when(one.at)}, ${one.client ? `from ${one.client}` : "generated by this server"}`],
-    ["Sender", one.sender || "None (bounce or delivery report)"],
-    ["From", one.author],
-    ["Authenticated as", one.signed_on.join(" by ")],
-    ["Recipients", one.recipients.map(reached).join("\n")],
-    ["Size", bytes(one.size)],
-    ["Attachments", message.data?.attachments.join("\n")],
+    [t("Accepted"), one.client ? t("{time}, from {client}", { time: when(one.at), client: one.client }) : t("{time}, generated by this server", { time: when(one.at) })],
+    [t("Sender"), one.sender || t("None (bounce or delivery report)")],
+    [t("From"), one.author],
+    [t("Authenticated as"), one.signed_on.join(` ${t("by|authentication method")} `)],
+    [t("Recipients"), one.recipients.map(reached).join("\n")],
+    [t("Size"), bytes(one.size)],
+    [t("Attachments"), message.data?.attachments.join("\n")],
   ];
   return (
-    <Editor title={subjectOf(one)} opened onClose={close} extra={<Button variant="default" component="a" href={`/api/v1/archive/messages/${one.id}/file`} download>Download message</Button>}>
-      <Table variant="vertical" aria-label="Envelope">
+    <Editor title={subjectOf(one)} opened onClose={close} extra={<Button variant="default" component="a" href={`/api/v1/archive/messages/${one.id}/file`} download>{t("Download message")}</Button>}>
+      <Table variant="vertical" aria-label={t("Envelope")}>
         <Table.Tbody>
           {facts.filter(([, value]) => value).map(([name, value]) => (
             <Table.Tr key={name}><Table.Th w={120} scope="row">{name}</Table.Th><Table.Td className="wrap" style={{ whiteSpace: "pre-line" }}>{value}</Table.Td></Table.Tr>
@@ -119,7 +125,7 @@ function Opened({ one, close }: { one: Found; close: () => void }) {
         </Table.Tbody>
       </Table>
       <Loaded query={message}>
-        {({ text }) => <Paper withBorder p="sm"><Text size="sm" className="wrap" style={{ whiteSpace: "pre-wrap" }}>{text || "This message has no text."}</Text></Paper>}
+        {({ text }) => <Paper withBorder p="sm"><Text size="sm" className="wrap" style={{ whiteSpace: "pre-wrap" }}>{text || t("This message has no text.")}</Text></Paper>}
       </Loaded>
     </Editor>
   );

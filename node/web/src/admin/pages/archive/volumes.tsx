@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { bytes, saveText } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { Page } from "../../../shared/parts/page";
@@ -20,7 +21,7 @@ export function VolumesPage() {
       for (const { id, month } of all) {
         for (let after: number | null | undefined = 0; typeof after === "number"; ) {
           const part: Schemas["ArchiveCheck"] = await api("get", "/archive/volumes/{id}/check", { at: { id }, query: { after } });
-          problems.push(...part.problems.map((problem) => `${month}, volume ${id}: ${problem}`));
+          problems.push(...part.problems.map((problem) => t("{month}, volume {id}: {problem}", { month, id: String(id), problem })));
           setRead((before) => before + part.messages);
           after = part.next;
         }
@@ -30,31 +31,31 @@ export function VolumesPage() {
   });
   const all = volumes.data ?? [];
   return (
-    <Page title="Volumes" about="Each store starts a new volume every month and seals it four times a day. Keep a copy of the seals elsewhere to prove later that the archive has not been rewritten."
+    <Page title={t("Volumes")} about={t("Each store starts a new volume every month and seals it four times a day. Keep a copy of the seals elsewhere to prove later that the archive has not been rewritten.")}
       actions={all.length > 0 && (
         <>
-          <Button variant="default" onClick={() => saveText("archive-seals.json", JSON.stringify(all, null, 2))}>Download seals</Button>
-          <Button loading={check.isPending} onClick={() => check.mutate(all)}>Verify all</Button>
+          <Button variant="default" onClick={() => saveText("archive-seals.json", JSON.stringify(all, null, 2))}>{t("Download seals")}</Button>
+          <Button loading={check.isPending} onClick={() => check.mutate(all)}>{t("Verify all")}</Button>
         </>
       )}>
       <ProblemAlert error={check.error} />
-      {check.isPending && <Text role="status">{read} of {all.reduce((sum, one) => sum + one.messages, 0)} messages verified.</Text>}
-      {check.data?.length === 0 && <Alert color="green" role="status" title="The archive is intact">Messages verified: {read}</Alert>}
+      {check.isPending && <Text role="status">{t("{read} of {total} messages verified.", { read, total: all.reduce((sum, one) => sum + one.messages, 0) })}</Text>}
+      {check.data?.length === 0 && <Alert color="green" role="status" title={t("The archive is intact")}>{t("Messages verified: {read}", { read })}</Alert>}
       {check.data && check.data.length > 0 && (
-        <Alert color="red" role="alert" title="The archive failed verification. Do not delete your existing backups.">
+        <Alert color="red" role="alert" title={t("The archive failed verification. Do not delete your existing backups.")}>
           {check.data.slice(0, 100).map((problem) => <Text key={problem} size="sm" className="wrap">{problem}</Text>)}
         </Alert>
       )}
       <Loaded query={volumes}>
-        {() => all.length === 0 ? <Empty title="Nothing is archived yet" /> : (
-          <Listing label="Volumes" rows={all} rowKey={(one) => one.id}
+        {() => all.length === 0 ? <Empty title={t("Nothing is archived yet")} /> : (
+          <Listing label={t("Volumes")} rows={all} rowKey={(one) => one.id}
             columns={[
-              { title: "Month", cell: (one) => one.month },
-              { title: "Store", cell: (one) => one.store ?? "—" },
-              { title: "Messages", cell: (one) => one.messages },
-              { title: "Size", cell: (one) => bytes(one.bytes) },
-              { title: "Deleted by retention", cell: (one) => one.erased },
-              { title: "Seal", cell: (one) => one.problem ? <Text c="red" size="sm">{sentence(one.problem)}</Text> : one.seal ? `At record ${one.seal.number}` : "None yet" },
+              { title: t("Month"), cell: (one) => one.month },
+              { title: t("Store"), cell: (one) => one.store ?? "—" },
+              { title: t("Messages"), cell: (one) => one.messages },
+              { title: t("Size"), cell: (one) => bytes(one.bytes) },
+              { title: t("Deleted by retention"), cell: (one) => one.erased },
+              { title: t("Seal"), cell: (one) => one.problem ? <Text c="red" size="sm">{sentence(one.problem)}</Text> : one.seal ? t("At record {number}", { number: one.seal.number }) : t("None yet") },
             ]} />
         )}
       </Loaded>
