@@ -66,12 +66,14 @@ export const AREAS: Area[] = [
   ] },
   { label: t("System"), icon: "server", tabs: [
     { to: "/cluster", label: t("Cluster"), needs: "read" },
+    { to: "/services", label: t("Services"), needs: "read" },
     { to: "/updates", label: t("Updates"), needs: "read" },
     { to: "/backup", label: t("Backup"), needs: "read" },
     { to: "/certificate", label: t("TLS certificate"), needs: "read" },
     { to: "/networks", label: t("Networks and schedules"), needs: "read" },
     { to: "/log", label: t("Log"), needs: "read" },
     { to: "/audit", label: t("Audit log"), needs: "read" },
+    { to: "/support", label: t("Support bundle"), needs: "full" },
     { to: "/settings", label: t("All settings"), needs: "read" },
   ] },
 ];

@@ -38,6 +38,7 @@ import { ResourcesPage } from "./pages/resources";
 import { SendingPage } from "./pages/sending";
 import { ServiceAccountsPage } from "./pages/service-accounts/service-accounts";
 import { AddressBookPage, LimitsPage, PasswordsPage, SessionsPage, SettingsPage } from "./pages/settings";
+import { ServicesPage } from "./pages/services";
 import { SetupPage } from "./pages/setup/setup";
 import { SharedMailboxesPage } from "./pages/shared-mailboxes";
 import { SignOnPage } from "./pages/sign-on";
@@ -45,6 +46,7 @@ import { SortingPage } from "../shared/account/sorting";
 import { SourcePage } from "./pages/source";
 import { SourcesPage } from "./pages/sources";
 import { StartPage } from "./pages/start";
+import { SupportPage } from "./pages/support";
 import { UpdatesPage } from "./pages/updates";
 import { ImportPage } from "./pages/users/import";
 import { TemplatesPage } from "./pages/users/templates";
@@ -92,6 +94,8 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/sending", component: SendingPage }),
   createRoute({ getParentRoute: () => shell, path: "/sorting", component: SortingPage }),
   createRoute({ getParentRoute: () => shell, path: "/log", component: LogPage }),
+  createRoute({ getParentRoute: () => shell, path: "/services", component: ServicesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/support", component: SupportPage }),
   createRoute({ getParentRoute: () => shell, path: "/cluster", component: ClusterPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),

@@ -5,6 +5,7 @@ import { useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { when } from "../../shared/format";
+import { t } from "../../shared/language";
 import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
@@ -22,24 +23,24 @@ export function AuditPage() {
     getNextPageParam: (last) => (last.length < SIZE ? undefined : last[last.length - 1]?.sequence),
   });
   return (
-    <Page title="Audit log" about="A record of changes and who made them, newest first. Passwords and keys are never logged.">
-      <TextInput type="search" aria-label="Search" placeholder="Search by action or user" maw={420} value={text} onChange={(e) => setText(e.currentTarget.value)}
+    <Page title={t("Audit log")} about={t("A record of changes and who made them, newest first. Passwords and keys are never logged.")}>
+      <TextInput type="search" aria-label={t("Search")} placeholder={t("Search by action or user")} maw={420} value={text} onChange={(e) => setText(e.currentTarget.value)}
         autoCapitalize="none" />
       <Loaded query={audit}>
         {(found) => {
           const lines = found.pages.flat();
           return lines.length === 0 ? (
-            <Empty title={search ? "Nothing matches" : "Nothing has been changed yet"} />
+            <Empty title={search ? t("Nothing matches") : t("Nothing has been changed yet")} />
           ) : (
             <>
-              <Listing label="Audit log" rows={lines} rowKey={(line) => line.sequence}
+              <Listing label={t("Audit log")} rows={lines} rowKey={(line) => line.sequence}
                 columns={[
-                  { title: "Action", cell: (line) => line.text },
-                  { title: "User", cell: (line) => line.who },
-                  { title: "Time", cell: (line) => when(line.at) },
+                  { title: t("Action|column"), cell: (line) => line.text },
+                  { title: t("User|account"), cell: (line) => line.who },
+                  { title: t("Time"), cell: (line) => when(line.at) },
                 ]} />
               {audit.hasNextPage && (
-                <Center><Button variant="default" loading={audit.isFetchingNextPage} onClick={() => audit.fetchNextPage()}>Show older entries</Button></Center>
+                <Center><Button variant="default" loading={audit.isFetchingNextPage} onClick={() => audit.fetchNextPage()}>{t("Show older entries")}</Button></Center>
               )}
             </>
           );

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { lines } from "../../shared/format";
+import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
@@ -34,22 +35,22 @@ interface Kind {
 const KINDS: Kind[] = [
   {
     path: "networks",
-    title: "Networks",
-    about: "Refer to a network group by its name, such as @office, in any field that accepts networks.",
-    add: "Add a network group",
+    title: t("Networks"),
+    about: t("Refer to a network group by its name, such as @office, in any field that accepts networks."),
+    add: t("Add a network group"),
     mark: "@",
-    help: "One per line: a network such as 192.0.2.0/24, a single IP address, or another group such as @branch",
+    help: t("One per line: a network such as 192.0.2.0/24, a single IP address, or another group such as @branch"),
     load: async () => (await api("get", "/networks")).items.map(({ networks, ...rest }) => ({ ...rest, parts: networks })),
     save: (name, networks, description) => api("put", "/networks/{name}", { at: { name }, body: { networks, description } }),
     remove: (name) => api("delete", "/networks/{name}", { at: { name } }),
   },
   {
     path: "times",
-    title: "Schedules",
-    about: "A schedule limits an action to certain hours or dates, in the server’s local time.",
-    add: "Add a schedule",
+    title: t("Schedules"),
+    about: t("A schedule limits an action to certain hours or dates, in the server’s local time."),
+    add: t("Add a schedule"),
     mark: "",
-    help: "One per line: Mon-Fri 08:00-18:00, weekend, Fri 18:00 - Mon 08:00, or dates such as 2026-12-24 - 2027-01-01",
+    help: t("One per line: Mon-Fri 08:00-18:00, weekend, Fri 18:00 - Mon 08:00, or dates such as 2026-12-24 - 2027-01-01"),
     load: async () => (await api("get", "/times")).items.map(({ times, ...rest }) => ({ ...rest, parts: times })),
     save: (name, times, description) => api("put", "/times/{name}", { at: { name }, body: { times, description } }),
     remove: (name) => api("delete", "/times/{name}", { at: { name } }),
@@ -58,7 +59,7 @@ const KINDS: Kind[] = [
 
 export function NetworksPage() {
   return (
-    <Page title="Networks and schedules" about="Define network groups and schedules once, then refer to them by name in other settings.">
+    <Page title={t("Networks and schedules")} about={t("Define network groups and schedules once, then refer to them by name in other settings.")}>
       {KINDS.map((kind) => <All key={kind.path} kind={kind} />)}
     </Page>
   );
@@ -79,9 +80,9 @@ function All({ kind }: { kind: Kind }) {
         {(items) => items.length === 0 ? null : (
           <Sortable label={kind.title} rows={items} rowKey={(one) => one.name} onOpen={(one) => setOpened({ one })}
             columns={[
-              { title: "Name", cell: (one) => kind.mark + one.name, by: true },
+              { title: t("Name"), cell: (one) => kind.mark + one.name, by: true },
               { title: kind.title, cell: (one) => one.parts || "—" },
-              { title: "Used by", cell: (one) => one.used_by.join(", ") || "—", by: true },
+              { title: t("Used by"), cell: (one) => one.used_by.join(", ") || "—", by: true },
             ]} />
         )}
       </Loaded>
@@ -104,11 +105,11 @@ function NamedEditor({ kind, before, readOnly, close }: { kind: Kind; before?: N
   });
   return (
     <Editor title={before ? kind.mark + before.name : kind.add} opened onClose={close} busy={save.isPending} error={save.error} onSave={readOnly ? undefined : () => save.mutate()}
-      extra={before && !readOnly && <RemoveButton label="Delete" what={kind.mark + before.name} consequence="A network group or schedule can be deleted only if it is not in use." onRemoved={close} remove={() => kind.remove(before.name)} />}>
-      {!before && <TextInput label="Name" description="Letters, digits, - and _" required value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" data-autofocus />}
+      extra={before && !readOnly && <RemoveButton label={t("Delete")} what={kind.mark + before.name} consequence={t("A network group or schedule can be deleted only if it is not in use.")} onRemoved={close} remove={() => kind.remove(before.name)} />}>
+      {!before && <TextInput label={t("Name")} description={t("Letters, digits, - and _")} required value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" data-autofocus />}
       <Textarea label={kind.title} description={kind.help} autosize minRows={3} value={parts} readOnly={readOnly}
         error={fieldError(save.error, kind.path)} onChange={(e) => setParts(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
-      <TextInput label="Description" value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)} />
+      <TextInput label={t("Description")} value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)} />
     </Editor>
   );
 }

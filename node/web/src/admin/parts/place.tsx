@@ -4,6 +4,7 @@ import { Alert, Button, Checkbox, Group, NativeSelect, NumberInput, PasswordInpu
 import { useMutation } from "@tanstack/react-query";
 
 import { api, type Schemas, sentence } from "../../shared/api/client";
+import { said, t } from "../../shared/language";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
 
 type Location = Schemas["PlaceLocation"];
@@ -15,10 +16,10 @@ export interface Place {
 }
 
 const KINDS: Record<Location["kind"], [label: string, blank: Location]> = {
-  folder: ["Local folder", { kind: "folder", path: "" }],
-  smb: ["SMB share (Windows or NAS)", { kind: "smb", host: "", share: "", path: "", user: "" }],
-  nfs: ["NFS export", { kind: "nfs", host: "", export: "", path: "" }],
-  s3: ["S3 bucket", { kind: "s3", endpoint: "", region: "", bucket: "", path: "", access_key: "", host_style: false }],
+  folder: [t("Local folder"), { kind: "folder", path: "" }],
+  smb: [t("SMB share (Windows or NAS)"), { kind: "smb", host: "", share: "", path: "", user: "" }],
+  nfs: [t("NFS export"), { kind: "nfs", host: "", export: "", path: "" }],
+  s3: [t("S3 bucket"), { kind: "s3", endpoint: "", region: "", bucket: "", path: "", access_key: "", host_style: false }],
 };
 
 export const NEW_PLACE: Place = { location: KINDS.folder[1], secret: "" };
@@ -42,7 +43,7 @@ export function PlaceFields(props: { value: Place; onChange: (place: Place) => v
       onChange={(value) => set({ [field]: value === "" ? null : Number(value) })} />
   );
   const password = (label: string) => (
-    <PasswordInput label={label} description={props.hasSecret ? "Leave empty to keep the stored value. Enter it again if you change the location." : undefined} value={secret} autoComplete="new-password"
+    <PasswordInput label={label} description={props.hasSecret ? t("Leave empty to keep the stored value. Enter it again if you change the location.") : undefined} value={secret} autoComplete="new-password"
       error={fieldError(props.error, "secret")} onChange={(e) => change({ secret: e.currentTarget.value })} />
   );
   const tried = trial.data;
@@ -50,49 +51,49 @@ export function PlaceFields(props: { value: Place; onChange: (place: Place) => v
   const lacksSecret = Boolean(props.hasSecret) && secret === "" && (location.kind === "smb" || location.kind === "s3");
   return (
     <Stack gap="sm">
-      <NativeSelect label="Storage type" value={location.kind} data={Object.entries(KINDS).map(([value, [label]]) => ({ value, label }))}
+      <NativeSelect label={t("Storage type")} value={location.kind} data={Object.entries(KINDS).map(([value, [label]]) => ({ value, label }))}
         onChange={(e) => change({ location: KINDS[e.currentTarget.value as Location["kind"]][1], secret: "" })} />
       {/* the node notes the mount anew for another path */}
-      {location.kind === "folder" && text("path", "Path", "The folder must exist. In a cluster, it must be the same folder on every node.", () => ({ mount: null }))}
+      {location.kind === "folder" && text("path", t("Path"), t("The folder must exist. In a cluster, it must be the same folder on every node."), () => ({ mount: null }))}
       {location.kind === "smb" && (
         <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
-          {text("host", "Server")}{number("port", "Port", "445")}{text("share", "Share")}{text("path", "Subfolder")}
-          {text("user", "User", "name, DOMAIN\\name or name@domain")}{password("Share password")}
+          {text("host", t("Server"))}{number("port", t("Port"), "445")}{text("share", t("Share|SMB"))}{text("path", t("Subfolder"))}
+          {text("user", t("User|account"), t("name, DOMAIN\\name or name@domain"))}{password(t("Share password"))}
         </SimpleGrid>
       )}
       {location.kind === "nfs" && (
         <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
-          {text("host", "Server")}{text("export", "Export path")}{text("path", "Subfolder")}{number("port", "Port", "Automatic")}
-          {number("uid", "User ID (UID)", "65534")}{number("gid", "Group ID (GID)", "65534")}{number("mount_port", "Mount service port", "Automatic")}
+          {text("host", t("Server"))}{text("export", t("Export path"))}{text("path", t("Subfolder"))}{number("port", t("Port"), t("Automatic"))}
+          {number("uid", t("User ID (UID)"), "65534")}{number("gid", t("Group ID (GID)"), "65534")}{number("mount_port", t("Mount service port"), t("Automatic"))}
         </SimpleGrid>
       )}
       {location.kind === "s3" && (
         <>
           <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
-            {text("endpoint", "Endpoint", "https://host, without the bucket")}{text("region", "Region", "Default: us-east-1")}{text("bucket", "Bucket")}{text("path", "Subfolder")}
-            {text("access_key", "Access key")}{password("Secret key")}
+            {text("endpoint", t("Endpoint"), t("https://host, without the bucket"))}{text("region", t("Region"), t("Default: us-east-1"))}{text("bucket", t("Bucket"))}{text("path", t("Subfolder"))}
+            {text("access_key", t("Access key"))}{password(t("Secret key"))}
           </SimpleGrid>
-          {text("fingerprint", "Certificate fingerprint", "Required only if the certificate was not issued by a trusted CA", (value) => ({ fingerprint: value || null }))}
-          <Checkbox label="Use virtual-hosted-style URLs (bucket in the host name)" checked={location.host_style ?? false} onChange={(e) => set({ host_style: e.currentTarget.checked })} />
+          {text("fingerprint", t("Certificate fingerprint"), t("Required only if the certificate was not issued by a trusted CA"), (value) => ({ fingerprint: value || null }))}
+          <Checkbox label={t("Use virtual-hosted-style URLs (bucket in the host name)")} checked={location.host_style ?? false} onChange={(e) => set({ host_style: e.currentTarget.checked })} />
         </>
       )}
       {!props.noTrial && (
         <Group>
-          <Button variant="default" disabled={lacksSecret} loading={trial.isPending} onClick={() => trial.mutate()}>Test connection</Button>
-          {lacksSecret && <Text size="sm" c="dimmed">To test the connection, enter the password or secret key again.</Text>}
+          <Button variant="default" disabled={lacksSecret} loading={trial.isPending} onClick={() => trial.mutate()}>{t("Test connection")}</Button>
+          {lacksSecret && <Text size="sm" c="dimmed">{t("To test the connection, enter the password or secret key again.")}</Text>}
         </Group>
       )}
       <ProblemAlert error={trial.error} />
       {tried && !tried.problem && (
-        <Alert color="green" variant="light" role="status" title={props.writes ? "This node has read and write access" : "This node has read access"}>
-          {tried.entries === 0 ? "The location is empty." : `The location contains ${tried.entries} files and folders.`}
+        <Alert color="green" variant="light" role="status" title={props.writes ? t("This node has read and write access") : t("This node has read access")}>
+          {tried.entries === 0 ? t("The location is empty.") : t("The location contains {count} files and folders.", { count: tried.entries ?? 0 })}
         </Alert>
       )}
       {tried?.problem && (
-        <Alert color="red" variant="light" title={sentence(tried.problem)}>
+        <Alert color="red" variant="light" title={said(sentence(tried.problem))}>
           <Stack gap="xs" align="flex-start">
-            <Text size="sm">{sentence(tried.remedy ?? "")}</Text>
-            {tried.fingerprint && <Button variant="default" onClick={() => set({ fingerprint: tried.fingerprint })}>Trust this certificate</Button>}
+            <Text size="sm">{said(sentence(tried.remedy ?? ""))}</Text>
+            {tried.fingerprint && <Button variant="default" onClick={() => set({ fingerprint: tried.fingerprint })}>{t("Trust this certificate")}</Button>}
           </Stack>
         </Alert>
       )}

@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
@@ -26,8 +27,8 @@ export function BackupPage() {
   const dialog = restore && <RestoreDialog id={restore} close={() => setRestore(null)} />;
   if (browsed) {
     return (
-      <Page title="Restore items" about={`Restore from the backup job “${browsed.name}”. A preview is shown before anything changes. Browsing a backup is recorded in the audit log.`}
-        actions={<Button variant="default" autoFocus onClick={() => setBrowsed(null)}>Back to backup jobs</Button>}>
+      <Page title={t("Restore items")} about={t("Restore from the backup job “{name}”. A preview is shown before anything changes. Browsing a backup is recorded in the audit log.", { name: browsed.name })}
+        actions={<Button variant="default" autoFocus onClick={() => setBrowsed(null)}>{t("Back to backup jobs")}</Button>}>
         <Browse plan={browsed.id} onRestore={setRestore} />
         {dialog}
       </Page>
@@ -35,14 +36,14 @@ export function BackupPage() {
   }
   const last = status.data?.last;
   return (
-    <Page title="Backup" about="Backups are encrypted and contain users, settings, certificates and the mail in all stores. Replication does not replace a backup, because deletions are replicated too."
-      actions={rights.full && <Button onClick={() => setEdited({})}>Add a backup job</Button>}>
+    <Page title={t("Backup")} about={t("Backups are encrypted and contain users, settings, certificates and the mail in all stores. Replication does not replace a backup, because deletions are replicated too.")}
+      actions={rights.full && <Button onClick={() => setEdited({})}>{t("Add a backup job")}</Button>}>
       <Loaded query={plans}>
         {({ items }) => (
           <Stack gap="lg">
             {items.length === 0 && status.data && (
-              <Alert color="yellow" variant="light" title={last ? "No backups are scheduled" : "No backup has been made yet"}>
-                Add a backup job to back up every night. Choose a destination on another machine, preferably in another building.
+              <Alert color="yellow" variant="light" title={last ? t("No backups are scheduled") : t("No backup has been made yet")}>
+                {t("Add a backup job to back up every night. Choose a destination on another machine, preferably in another building.")}
               </Alert>
             )}
             {items.map((plan) => <PlanCard key={plan.id} plan={plan} onEdit={() => setEdited({ plan })} onBrowse={() => setBrowsed(plan)} />)}

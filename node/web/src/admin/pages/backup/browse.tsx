@@ -7,10 +7,11 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
+import { locale, t } from "../../../shared/language";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
 import { OrderDialog, type Wish } from "./order";
-import { counted } from "./plan";
+import { messageCount } from "./plan";
 import { Take } from "./take";
 
 type Mailbox = Schemas["SavedMailbox"];
@@ -19,7 +20,7 @@ type Folder = Schemas["SavedFolder"];
 type At = { id: string; point: number };
 
 const SIZE = 50;
-const KINDS: Record<Folder["kind"], string> = { mail: "Mail", calendar: "Calendar", tasks: "Tasks", contacts: "Address book", notes: "Notes" };
+const KINDS: Record<Folder["kind"], string> = { mail: t("Mail"), calendar: t("Calendar"), tasks: t("Tasks"), contacts: t("Address book"), notes: t("Notes") };
 /** Each look into a mailbox is a line of the audit log, and a point never changes. */
 const ONCE = { staleTime: Infinity };
 
@@ -33,12 +34,15 @@ export function Browse({ plan, onRestore }: { plan: string; onRestore: (id: stri
     <Loaded query={points}>
       {({ items }) => {
         const point = chosen ?? items[0]?.id;
-        if (point === undefined) return <Empty title="There is no restore point yet">Click “Back up now” on the backup job to create one.</Empty>;
+        if (point === undefined) return <Empty title={t("There is no restore point yet")}>{t("Click “Back up now” on the backup job to create one.")}</Empty>;
         const at = { id: plan, point };
-        const label = (one: Schemas["RestorePoint"]) => `${when(one.at)} (${counted(one.messages, "message")}${one.complete ? "" : ", incomplete"})`;
+        const label = (one: Schemas["RestorePoint"]) => {
+          const [time, messages] = [when(one.at), messageCount(one.messages)];
+          return one.complete ? `${time} (${messages})` : t("{time} ({messages}, incomplete)", { time, messages });
+        };
         return (
           <Stack gap="lg">
-            <NativeSelect label="Restore point" maw={480} value={String(point)} data={items.map((one) => ({ value: String(one.id), label: label(one) }))}
+            <NativeSelect label={t("Restore point")} maw={480} value={String(point)} data={items.map((one) => ({ value: String(one.id), label: label(one) }))}
               onChange={(e) => setChosen(Number(e.currentTarget.value))} />
             {mailbox ? (
               <InMailbox key={`${point} ${folder?.path}`} at={at} mailbox={mailbox} folder={folder} onFolder={setFolder} onWish={setWish}
@@ -78,18 +82,18 @@ function Mailboxes({ at, onOpen, onWish }: { at: At; onOpen: (mailbox: Mailbox) 
   return (
     <Stack>
       <Group justify="space-between" align="end">
-        {field("Address or name")}
-        {domains.length > 0 && <Button variant="default" onClick={() => onWish({ title: "all mailboxes of a domain", domains })}>Restore a whole domain</Button>}
+        {field(t("Address or name"))}
+        {domains.length > 0 && <Button variant="default" onClick={() => onWish({ title: t("all mailboxes of a domain"), domains })}>{t("Restore a whole domain")}</Button>}
       </Group>
       <Loaded query={found}>
-        {({ items, total }) => total === 0 ? <Empty title="No matching mailbox in this restore point" /> : (
+        {({ items, total }) => total === 0 ? <Empty title={t("No matching mailbox in this restore point")} /> : (
           <>
-            <Listing label="Mailboxes" rows={items} rowKey={(one) => one.id} onOpen={onOpen}
+            <Listing label={t("Mailboxes")} rows={items} rowKey={(one) => one.id} onOpen={onOpen}
               columns={[
-                { title: "Mailbox", cell: (one) => one.address },
-                { title: "Name", cell: (one) => `${one.name}${one.removed ? " (deleted)" : ""}` },
-                { title: "Items", cell: (one) => one.messages.toLocaleString() },
-                { title: "Size", cell: (one) => bytes(one.bytes) },
+                { title: t("Mailbox"), cell: (one) => one.address },
+                { title: t("Name"), cell: (one) => (one.removed ? t("{name} (deleted)", { name: one.name }) : one.name) },
+                { title: t("Items"), cell: (one) => one.messages.toLocaleString(locale) },
+                { title: t("Size"), cell: (one) => bytes(one.bytes) },
               ]} />
             {pages(total)}
           </>
@@ -110,31 +114,31 @@ function InMailbox(props: { at: At; mailbox: Mailbox; folder?: Folder; onFolder:
     queryFn: () => api("get", "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items", { at, query: { ...query, folder: folder?.path } }),
     enabled: showsItems, placeholderData: keepPreviousData, ...ONCE,
   });
-  const title = (hit: Schemas["SavedHit"]) => hit.item.subject || "(no subject)";
+  const title = (hit: Schemas["SavedHit"]) => hit.item.subject || t("(no subject)");
   const button = (name: string, wish: Omit<Wish, "title">) => (
-    <Button size="compact-sm" variant="default" aria-label={`Restore ${name}`} onClick={() => onWish({ title: `“${name}”`, mailbox, ...wish })}>Restore</Button>
+    <Button size="compact-sm" variant="default" aria-label={t("Restore {name}", { name })} onClick={() => onWish({ title: t("“{name}”", { name }), mailbox, ...wish })}>{t("Restore")}</Button>
   );
   return (
     <Stack>
       <Group>
-        <Button variant="default" autoFocus onClick={props.onBack}>{folder ? "All folders" : "All mailboxes"}</Button>
+        <Button variant="default" autoFocus onClick={props.onBack}>{folder ? t("All folders") : t("All mailboxes")}</Button>
         <Title order={2} size="h4" className="wrap">{mailbox.address}{folder && ` › ${folder.name}`}</Title>
       </Group>
       <Group justify="space-between" align="end">
-        {field("Sender or subject")}
-        <Button onClick={() => onWish({ title: folder ? `“${folder.name}”` : mailbox.address, mailbox, folder: folder?.path })}>{folder ? "Restore this folder" : "Restore the whole mailbox"}</Button>
+        {field(t("Sender or subject"))}
+        <Button onClick={() => onWish({ title: folder ? t("“{name}”", { name: folder.name }) : mailbox.address, mailbox, folder: folder?.path })}>{folder ? t("Restore this folder") : t("Restore the whole mailbox")}</Button>
       </Group>
       {showsItems ? (
         <Loaded query={items}>
-          {(found) => found.total === 0 ? <Empty title="No items were found">Try other search terms or another restore point.</Empty> : (
+          {(found) => found.total === 0 ? <Empty title={t("No items were found")}>{t("Try other search terms or another restore point.")}</Empty> : (
             <>
-              <Listing label="Items" rows={found.items} rowKey={(hit) => `${hit.path} ${hit.item.number}`}
+              <Listing label={t("Items")} rows={found.items} rowKey={(hit) => `${hit.path} ${hit.item.number}`}
                 columns={[
-                  { title: "Subject", cell: title },
-                  { title: "From", cell: (hit) => hit.item.from },
-                  { title: "Received", cell: (hit) => when(hit.item.received) },
-                  folder ? { title: "Size", cell: (hit) => bytes(hit.item.size) } : { title: "Folder", cell: (hit) => hit.folder },
-                  { title: "Action", cell: (hit) => button(title(hit), { folder: hit.path, items: [hit.item.number] }) },
+                  { title: t("Subject"), cell: title },
+                  { title: t("From"), cell: (hit) => hit.item.from },
+                  { title: t("Received"), cell: (hit) => when(hit.item.received) },
+                  folder ? { title: t("Size"), cell: (hit) => bytes(hit.item.size) } : { title: t("Folder"), cell: (hit) => hit.folder },
+                  { title: t("Action|column"), cell: (hit) => button(title(hit), { folder: hit.path, items: [hit.item.number] }) },
                 ]} />
               {pages(found.total)}
             </>
@@ -144,15 +148,15 @@ function InMailbox(props: { at: At; mailbox: Mailbox; folder?: Folder; onFolder:
         <Loaded query={folders}>
           {(found) => (
             <>
-              <Listing label="Folders" rows={found.items} rowKey={(one) => one.path} onOpen={props.onFolder}
+              <Listing label={t("Folders")} rows={found.items} rowKey={(one) => one.path} onOpen={props.onFolder}
                 columns={[
-                  { title: "Folder", cell: (one) => one.name },
-                  { title: "Type", cell: (one) => KINDS[one.kind] },
-                  { title: "Items", cell: (one) => one.items.toLocaleString() },
-                  { title: "Size", cell: (one) => bytes(one.bytes) },
-                  { title: "Action", cell: (one) => button(one.name, { folder: one.path }) },
+                  { title: t("Folder"), cell: (one) => one.name },
+                  { title: t("Type"), cell: (one) => KINDS[one.kind] },
+                  { title: t("Items"), cell: (one) => one.items.toLocaleString(locale) },
+                  { title: t("Size"), cell: (one) => bytes(one.bytes) },
+                  { title: t("Action|column"), cell: (one) => button(one.name, { folder: one.path }) },
                 ]} />
-              <Text size="sm" c="dimmed">A folder is restored with its subfolders.</Text>
+              <Text size="sm" c="dimmed">{t("A folder is restored with its subfolders.")}</Text>
             </>
           )}
         </Loaded>

@@ -5,6 +5,7 @@ import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { type Chosen, People } from "../../parts/people";
 
@@ -20,9 +21,9 @@ export interface Wish {
 }
 
 export const WAYS: Record<Way, { label: string; description: string }> = {
-  beside: { label: "Restore to a separate folder", description: "Items are restored to a folder or calendar named “Restored” with the date. Nothing else changes." },
-  missing: { label: "Restore missing items only", description: "Missing items are restored to their original folders. Nothing is changed or deleted." },
-  replace: { label: "Replace current contents", description: "Items and their flags are reverted to the restore point. Items that are not in the restore point are moved to recoverable items." },
+  beside: { label: t("Restore to a separate folder"), description: t("Items are restored to a folder or calendar named “Restored” with the date. Nothing else changes.") },
+  missing: { label: t("Restore missing items only"), description: t("Missing items are restored to their original folders. Nothing is changed or deleted.") },
+  replace: { label: t("Replace current contents"), description: t("Items and their flags are reverted to the restore point. Items that are not in the restore point are moved to recoverable items.") },
 };
 
 export function OrderDialog({ plan, point, wish, close, onMade }: { plan: string; point: number; wish: Wish; close: () => void; onMade: (id: string) => void }) {
@@ -35,20 +36,20 @@ export function OrderDialog({ plan, point, wish, close, onMade }: { plan: string
     onSuccess: ({ id }) => onMade(id),
   });
   return (
-    <Editor title={`Restore ${wish.title}`} opened onClose={close} save="Preview" busy={make.isPending} error={make.error} onSave={() => make.mutate()}>
-      {wish.domains && <NativeSelect label="Domain" data={wish.domains} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />}
+    <Editor title={t("Restore {name}", { name: wish.title })} opened onClose={close} save={t("Preview")} busy={make.isPending} error={make.error} onSave={() => make.mutate()}>
+      {wish.domains && <NativeSelect label={t("Domain")} data={wish.domains} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />}
       {mailbox?.removed && (
-        <Alert color="yellow" variant="light" title="This user has been deleted">
-          Select a target mailbox. To restore the user, create a user with the same name under Accounts › Users, select that user here, and choose “Restore missing items only”.
+        <Alert color="yellow" variant="light" title={t("This user has been deleted")}>
+          {t("Select a target mailbox. To restore the user, create a user with the same name under Accounts › Users, select that user here, and choose “Restore missing items only”.")}
         </Alert>
       )}
-      <Radio.Group label="Restore mode" value={way} onChange={(value) => setWay(value as Way)}>
+      <Radio.Group label={t("Restore mode")} value={way} onChange={(value) => setWay(value as Way)}>
         <Stack gap="sm" mt="xs">
           {Object.entries(WAYS).map(([value, words]) => <Radio key={value} value={value} {...words} />)}
         </Stack>
       </Radio.Group>
       {mailbox && (
-        <People title="Target mailbox" add="Select another user" none={mailbox.removed ? "None selected" : mailbox.address} kinds={["user"]} most={1} people={to} set={setTo} readOnly={false} />
+        <People title={t("Target mailbox")} add={t("Select another user")} none={mailbox.removed ? t("None selected") : mailbox.address} kinds={["user"]} most={1} people={to} set={setTo} readOnly={false} />
       )}
     </Editor>
   );

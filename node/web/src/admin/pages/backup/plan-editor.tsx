@@ -3,17 +3,18 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, Problem } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { fieldError } from "../../../shared/parts/feedback";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { NEW_PLACE, PlaceFields } from "../../parts/place";
 import { type Plan, WEEKDAYS } from "./plan";
 
-const KEPT = [["days", "Keep all (days)"], ["weeks", "Keep weekly (weeks)"], ["months", "Keep monthly (months)"]] as const;
+const KEPT = [["days", t("Keep all (days)")], ["weeks", t("Keep weekly (weeks)")], ["months", t("Keep monthly (months)")]] as const;
 
 export function PlanEditor({ before, close }: { before?: Plan; close: () => void }) {
   const queries = useQueryClient();
-  const [name, setName] = useState(before?.name ?? "Nightly");
+  const [name, setName] = useState(before?.name ?? t("Nightly"));
   const [place, setPlace] = useState(before ? { location: before.location, secret: "" } : NEW_PLACE);
   const [passphrase, setPassphrase] = useState("");
   const [again, setAgain] = useState("");
@@ -23,10 +24,10 @@ export function PlanEditor({ before, close }: { before?: Plan; close: () => void
   const [paused, setPaused] = useState(before?.paused ?? false);
   const save = useMutation({
     mutationFn: async () => {
-      if (passphrase !== again) throw new Problem(0, "invalid", "The passphrases do not match.", "Enter both again.", "again");
+      if (passphrase !== again) throw new Problem(0, "invalid", t("The passphrases do not match."), t("Enter both again."), "again");
       // an empty field must not be taken for "keep none"
-      if (Object.values(retention).includes("")) throw new Problem(0, "invalid", "A retention field is empty.", "Enter a number, or 0 to keep no restore points of that type.", "retention");
-      if (rehearsal === "") throw new Problem(0, "invalid", "The number of days between restore tests is missing.", "Enter a number, or 0 to run restore tests only manually.", "rehearsal_days");
+      if (Object.values(retention).includes("")) throw new Problem(0, "invalid", t("A retention field is empty."), t("Enter a number, or 0 to keep no restore points of that type."), "retention");
+      if (rehearsal === "") throw new Problem(0, "invalid", t("The number of days between restore tests is missing."), t("Enter a number, or 0 to run restore tests only manually."), "rehearsal_days");
       const body = {
         name, location: place.location, secret: place.secret || null, passphrase: passphrase || null, timetable, paused, rehearsal_days: Number(rehearsal),
         retention: { days: Number(retention.days), weeks: Number(retention.weeks), months: Number(retention.months) },
@@ -39,39 +40,39 @@ export function PlanEditor({ before, close }: { before?: Plan; close: () => void
     },
   });
   return (
-    <Editor title={before?.name ?? "Add a backup job"} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+    <Editor title={before?.name ?? t("Add a backup job")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
       extra={before && (
-        <RemoveButton label="Delete backup job" what={before.name} onRemoved={close} remove={() => api("delete", "/backup-plans/{id}", { at: { id: before.id } })}
-          consequence="The job will no longer run. Its backups remain at the destination, and a new job with the same passphrase can read them." />
+        <RemoveButton label={t("Delete backup job")} what={before.name} onRemoved={close} remove={() => api("delete", "/backup-plans/{id}", { at: { id: before.id } })}
+          consequence={t("The job will no longer run. Its backups remain at the destination, and a new job with the same passphrase can read them.")} />
       )}>
-      <TextInput label="Name" value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} data-autofocus />
-      <Fieldset legend="Destination">
+      <TextInput label={t("Name")} value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} data-autofocus />
+      <Fieldset legend={t("Destination")}>
         <PlaceFields value={place} onChange={setPlace} error={save.error} writes hasSecret={Boolean(before)} />
       </Fieldset>
-      <Fieldset legend="Encryption">
+      <Fieldset legend={t("Encryption")}>
         <Stack gap="sm">
-          <PasswordInput label={before ? "New passphrase" : "Backup passphrase"} value={passphrase} autoComplete="new-password" error={fieldError(save.error, "passphrase")}
-            description={before ? "Leave empty to keep the current passphrase." : "At least 12 characters. If the destination already contains backups, enter their passphrase. Keep a copy on paper: if all nodes are lost, you cannot restore without it."}
+          <PasswordInput label={before ? t("New passphrase") : t("Backup passphrase")} value={passphrase} autoComplete="new-password" error={fieldError(save.error, "passphrase")}
+            description={before ? t("Leave empty to keep the current passphrase.") : t("At least 12 characters. If the destination already contains backups, enter their passphrase. Keep a copy on paper: if all nodes are lost, you cannot restore without it.")}
             onChange={(e) => setPassphrase(e.currentTarget.value)} />
-          <PasswordInput label="Confirm passphrase" value={again} autoComplete="new-password" error={fieldError(save.error, "again")} onChange={(e) => setAgain(e.currentTarget.value)} />
+          <PasswordInput label={t("Confirm passphrase")} value={again} autoComplete="new-password" error={fieldError(save.error, "again")} onChange={(e) => setAgain(e.currentTarget.value)} />
         </Stack>
       </Fieldset>
-      <Fieldset legend="Schedule">
+      <Fieldset legend={t("Schedule|backup")}>
         <Stack gap="sm">
-          <Switch label="Run on schedule" checked={!paused} onChange={(e) => setPaused(!e.currentTarget.checked)} />
-          <Checkbox.Group label="Days" value={timetable.weekdays.map(String)} error={fieldError(save.error, "timetable")}
+          <Switch label={t("Run on schedule")} checked={!paused} onChange={(e) => setPaused(!e.currentTarget.checked)} />
+          <Checkbox.Group label={t("Days|of the week")} value={timetable.weekdays.map(String)} error={fieldError(save.error, "timetable")}
             onChange={(days) => setTimetable({ ...timetable, weekdays: days.map(Number).sort() })}>
             <Group gap="sm" mt={4}>{WEEKDAYS.map((day, index) => <Checkbox key={day} value={String(index + 1)} label={day} />)}</Group>
           </Checkbox.Group>
           <SimpleGrid cols={{ base: 1, xs: 2 }}>
-            <TextInput type="time" label="Start time" description={before ? `Time zone: ${before.zone}` : "In the node’s time zone"} value={timetable.time}
+            <TextInput type="time" label={t("Start time")} description={before ? t("Time zone: {zone}", { zone: before.zone }) : t("In the node’s time zone")} value={timetable.time}
               onChange={(e) => setTimetable({ ...timetable, time: e.currentTarget.value })} />
-            <NumberInput label="Days between restore tests" description="Enter 0 for manual tests only." min={0} max={366} allowDecimal={false} value={rehearsal}
+            <NumberInput label={t("Days between restore tests")} description={t("Enter 0 for manual tests only.")} min={0} max={366} allowDecimal={false} value={rehearsal}
               error={fieldError(save.error, "rehearsal_days")} onChange={setRehearsal} />
           </SimpleGrid>
         </Stack>
       </Fieldset>
-      <Fieldset legend="Restore point retention">
+      <Fieldset legend={t("Restore point retention")}>
         <SimpleGrid cols={{ base: 1, xs: 3 }} style={{ alignItems: "end" }}>
           {KEPT.map(([field, label]) => (
             <NumberInput key={field} label={label} min={0} allowDecimal={false} value={retention[field]} error={Boolean(fieldError(save.error, "retention"))}

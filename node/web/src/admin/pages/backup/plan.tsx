@@ -6,15 +6,16 @@ import { type ReactNode, useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
+import { plural, said, t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
 import { useRights } from "../../../shared/session";
 
 export type Plan = Schemas["BackupPlan"];
 
-export const WEEKDAYS = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+export const WEEKDAYS = [t("Mon"), t("Tue"), t("Wed"), t("Thu"), t("Fri"), t("Sat"), t("Sun")];
 
-/** A number with its word. */
-export const counted = (count: number, one: string, many = `${one}s`) => `${count.toLocaleString()} ${count === 1 ? one : many}`;
+export const messageCount = (count: number) => plural(count, "{n} message", "{n} messages");
+const mailboxCount = (count: number) => plural(count, "{n} mailbox", "{n} mailboxes");
 
 export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () => void; onBrowse: () => void }) {
   const queries = useQueryClient();
@@ -28,54 +29,61 @@ export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () =>
     },
   });
   const { timetable, retention, progress, last_good: good } = plan;
-  const days = timetable.weekdays.length === 7 ? "Every day" : timetable.weekdays.map((day) => WEEKDAYS[day - 1]).join(", ");
+  const days = timetable.weekdays.length === 7 ? t("Every day") : timetable.weekdays.map((day) => WEEKDAYS[day - 1]).join(", ");
+  const schedule = { days, time: timetable.time, zone: plan.zone };
+  const scheduled = plan.next ? t("{days} at {time} ({zone}); next run: {next}.", { ...schedule, next: when(plan.next) }) : t("{days} at {time} ({zone}).", schedule);
+  const kept = {
+    days: plural(retention.days, "{n} day", "{n} days"), weeks: plural(retention.weeks, "{n} week", "{n} weeks"), months: plural(retention.months, "{n} month", "{n} months"),
+  };
   return (
     <Paper withBorder p="md" component="section" aria-label={plan.name}>
       <Stack>
         <div>
           <Group gap="sm">
             <Title order={2} size="h4" className="wrap">{plan.name}</Title>
-            {plan.paused && <Badge color="yellow" variant="light">paused</Badge>}
+            {plan.paused && <Badge color="yellow" variant="light">{t("paused")}</Badge>}
           </Group>
           <Text size="sm" c="dimmed" className="wrap">{plan.place}</Text>
         </div>
         {plan.troubles.map((trouble) => (
-          <Alert key={trouble.key} color={trouble.grave ? "red" : "yellow"} variant="light" title={sentence(trouble.message)} className="wrap">{sentence(trouble.remedy)}</Alert>
+          <Alert key={trouble.key} color={trouble.grave ? "red" : "yellow"} variant="light" title={said(sentence(trouble.message))} className="wrap">{said(sentence(trouble.remedy))}</Alert>
         ))}
         <div role="status">
           {progress ? (
             <Stack gap={4}>
-              <Text size="sm">{progress.job === "backup" ? "Backup" : "Restore test"}: {progress.step}; {progress.done} of {counted(progress.mailboxes, "mailbox", "mailboxes")}, {bytes(progress.bytes)}</Text>
-              <Progress aria-label="Progress" value={(100 * progress.done) / Math.max(progress.mailboxes, 1)} />
+              <Text size="sm">
+                {plural(progress.mailboxes, "{job}: {step}; {done} of {n} mailbox, {size}", "{job}: {step}; {done} of {n} mailboxes, {size}",
+                  { job: progress.job === "backup" ? t("Backup") : t("Restore test"), step: said(progress.step), done: progress.done, size: bytes(progress.bytes) })}
+              </Text>
+              <Progress aria-label={t("Progress")} value={(100 * progress.done) / Math.max(progress.mailboxes, 1)} />
             </Stack>
-          ) : plan.asked.length > 0 && <Text size="sm">The job will start shortly.</Text>}
+          ) : plan.asked.length > 0 && <Text size="sm">{t("The job will start shortly.")}</Text>}
         </div>
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
-          <Fact label="Latest complete restore point">
-            {good ? `${when(good.at)}: ${counted(good.mailboxes, "mailbox", "mailboxes")} with ${counted(good.messages, "message")}, ${bytes(good.bytes)}` : "None yet"}
+          <Fact label={t("Latest complete restore point")}>
+            {good ? t("{time}: {mailboxes} with {messages}, {size}", { time: when(good.at), mailboxes: mailboxCount(good.mailboxes), messages: messageCount(good.messages), size: bytes(good.bytes) }) : t("None yet")}
           </Fact>
-          <Fact label="Schedule">
-            {plan.paused ? "Manual only" : `${days} at ${timetable.time} (${plan.zone})${plan.next ? `; next run: ${when(plan.next)}` : ""}`}.
-            Retention: all restore points for {counted(retention.days, "day")}, weekly for {counted(retention.weeks, "week")}, monthly for {counted(retention.months, "month")}.
+          <Fact label={t("Schedule|backup")}>
+            {plan.paused ? t("Manual only.") : scheduled} {t("Retention: all restore points for {days}, weekly for {weeks}, monthly for {months}.", kept)}
           </Fact>
-          <Fact label="Last run">{plan.last ? <Run run={plan.last} /> : "None yet"}</Fact>
-          <Fact label="Last restore test">{plan.rehearsal ? <Rehearsal rehearsal={plan.rehearsal} /> : "None yet"}</Fact>
+          <Fact label={t("Last run")}>{plan.last ? <Run run={plan.last} /> : t("None yet")}</Fact>
+          <Fact label={t("Last restore test")}>{plan.rehearsal ? <Rehearsal rehearsal={plan.rehearsal} /> : t("None yet")}</Fact>
         </SimpleGrid>
         {!takingOver && <ProblemAlert error={ask.error} />}
         {rights.full && (
           <Group>
-            <Button onClick={onBrowse}>Restore items</Button>
+            <Button onClick={onBrowse}>{t("Restore items")}</Button>
             {plan.foreign
-              ? <Button variant="default" onClick={() => setTakingOver(true)}>Take over</Button>
-              : <Button variant="default" onClick={() => ask.mutate("runs")}>Back up now</Button>}
-            <Button variant="default" onClick={() => ask.mutate("rehearsals")}>Run restore test</Button>
-            <Button variant="default" onClick={onEdit}>Edit</Button>
+              ? <Button variant="default" onClick={() => setTakingOver(true)}>{t("Take over")}</Button>
+              : <Button variant="default" onClick={() => ask.mutate("runs")}>{t("Back up now")}</Button>}
+            <Button variant="default" onClick={() => ask.mutate("rehearsals")}>{t("Run restore test")}</Button>
+            <Button variant="default" onClick={onEdit}>{t("Edit")}</Button>
           </Group>
         )}
       </Stack>
-      <Confirm opened={takingOver} title="Take over this backup job?" action="Take over" busy={ask.isPending} error={ask.error}
+      <Confirm opened={takingOver} title={t("Take over this backup job?")} action={t("Take over")} busy={ask.isPending} error={ask.error}
         onConfirm={() => ask.mutate("take-over")} onClose={() => setTakingOver(false)}>
-        This cluster will write its backups to {plan.place}. The cluster that used this destination before can no longer back up to it.
+        {t("This cluster will write its backups to {place}. The cluster that used this destination before can no longer back up to it.", { place: plan.place })}
       </Confirm>
     </Paper>
   );
@@ -105,12 +113,13 @@ function Run({ run }: { run: Schemas["BackupRun"] }) {
   return (
     <>
       {when(run.began)}: {run.error
-        ? `failed. ${sentence(run.error)}`
-        : `${bytes(run.sent)} uploaded and verified in ${seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`}; ${bytes(run.stored)} stored in total.`}
-      <Lines title="Could not be read" lines={run.missed} />
-      <Lines title="Missing or damaged at the destination" lines={run.damaged} />
-      <Lines title="Older restore points with missing data" lines={run.lacking.map((point) => `Restore point ${point}`)} />
-      <Lines title="Old restore points could not be deleted" lines={run.untidy ? [sentence(run.untidy)] : []} />
+        ? t("failed. {error}", { error: said(sentence(run.error)) })
+        : t("{sent} uploaded and verified in {duration}; {stored} stored in total.",
+          { sent: bytes(run.sent), duration: seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`, stored: bytes(run.stored) })}
+      <Lines title={t("Could not be read")} lines={run.missed} />
+      <Lines title={t("Missing or damaged at the destination")} lines={run.damaged} />
+      <Lines title={t("Older restore points with missing data")} lines={run.lacking.map((point) => t("Restore point {point}", { point: String(point) }))} />
+      <Lines title={t("Old restore points could not be deleted")} lines={run.untidy ? [sentence(run.untidy)] : []} />
     </>
   );
 }
@@ -119,10 +128,10 @@ function Rehearsal({ rehearsal }: { rehearsal: Schemas["BackupRehearsal"] }) {
   return (
     <>
       {when(rehearsal.began)}: {rehearsal.passed
-        ? `passed. ${counted(rehearsal.messages, "message")} restored and verified.`
-        : `failed. ${sentence(rehearsal.error ?? "")}`}
-      <Lines title="Not restored correctly" lines={rehearsal.differences} />
-      <Lines title="Missing or damaged" lines={rehearsal.damaged} />
+        ? t("passed. {messages} restored and verified.", { messages: messageCount(rehearsal.messages) })
+        : t("failed. {error}", { error: said(sentence(rehearsal.error ?? "")) })}
+      <Lines title={t("Not restored correctly")} lines={rehearsal.differences} />
+      <Lines title={t("Missing or damaged")} lines={rehearsal.damaged} />
     </>
   );
 }

@@ -6,26 +6,26 @@ import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
+import { locale, plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
 import { WAYS } from "./order";
-import { counted } from "./plan";
 
 type Restore = Schemas["Restore"];
 type Report = Schemas["RestoreReport"];
 type Line = Schemas["RestoreLine"];
 
 const STATES: Record<Restore["state"], string> = {
-  previewing: "Preparing the preview",
-  ready: "Ready to restore (nothing has changed yet)",
-  running: "Restore in progress",
-  done: "Restore completed",
-  incomplete: "Restore incomplete",
-  failed: "Restore failed",
-  cancelled: "Restore cancelled",
+  previewing: t("Preparing the preview"),
+  ready: t("Ready to restore (nothing has changed yet)"),
+  running: t("Restore in progress"),
+  done: t("Restore completed"),
+  incomplete: t("Restore incomplete"),
+  failed: t("Restore failed"),
+  cancelled: t("Restore cancelled"),
 };
-const DEEDS: Record<Schemas["RestoreDeed"], string> = { add: "Restore", change: "Revert", remove: "Move to recoverable items" };
+const DEEDS: Record<Schemas["RestoreDeed"], string> = { add: t("Restore"), change: t("Revert"), remove: t("Move to recoverable items") };
 const SIZE = 20;
 
 const isOpen = (restore?: Restore) => restore?.state === "previewing" || restore?.state === "running";
@@ -36,15 +36,15 @@ export function Restores({ onOpen }: { onOpen: (id: string) => void }) {
   if (all.isPending || all.data?.items.length === 0) return null;
   return (
     <Stack gap="sm">
-      <Title order={2} size="h4">Restores in the last 30 days</Title>
+      <Title order={2} size="h4">{t("Restores in the last 30 days")}</Title>
       <Loaded query={all}>
         {({ items }) => (
           <>
-            <Listing label="Restores" rows={items.slice((page - 1) * 10, page * 10)} rowKey={(one) => one.id} onOpen={(one) => onOpen(one.id)}
+            <Listing label={t("Restores")} rows={items.slice((page - 1) * 10, page * 10)} rowKey={(one) => one.id} onOpen={(one) => onOpen(one.id)}
               columns={[
-                { title: "Scope", cell: (one) => one.what },
-                { title: "Requested", cell: (one) => when(one.asked) },
-                { title: "Status", cell: (one) => STATES[one.state] },
+                { title: t("Scope"), cell: (one) => one.what },
+                { title: t("Requested"), cell: (one) => when(one.asked) },
+                { title: t("Status"), cell: (one) => STATES[one.state] },
               ]} />
             {items.length > 10 && <Pages total={items.length} size={10} page={page} onPage={setPage} />}
           </>
@@ -70,20 +70,20 @@ export function RestoreDialog({ id, close }: { id: string; close: () => void }) 
   const hasWork = counts !== undefined && counts.added + counts.changed + counts.removed + counts.folders > 0;
   const mayStart = restore?.state === "ready" && hasWork;
   return (
-    <Editor title={restore?.state === "ready" || restore?.state === "previewing" ? "Preview" : "Restore"} opened keep onClose={close} error={act.error}
-      save="Restore now" busy={act.isPending} onSave={mayStart ? () => act.mutate("start") : undefined}
-      extra={isOpen(restore) && <Button color="red" variant="light" onClick={() => act.mutate("cancel")}>Stop restore</Button>}>
+    <Editor title={restore?.state === "ready" || restore?.state === "previewing" ? t("Preview") : t("Restore|noun")} opened keep onClose={close} error={act.error}
+      save={t("Restore now")} busy={act.isPending} onSave={mayStart ? () => act.mutate("start") : undefined}
+      extra={isOpen(restore) && <Button color="red" variant="light" onClick={() => act.mutate("cancel")}>{t("Stop restore")}</Button>}>
       <Loaded query={found}>
         {(restore) => {
           const report = restore.report ?? (restore.state === "running" ? undefined : restore.preview);
           return (
             <>
-              <Text className="wrap">{sentence(`${restore.what} as of ${when(restore.at)}`)} Mode: {WAYS[restore.order.way ?? "beside"].label}.</Text>
-              <Text fw={600} role="status">{restore.state === "ready" && !hasWork ? "There is nothing to restore" : STATES[restore.state]}</Text>
-              {isOpen(restore) && <Progress aria-label="Progress" animated value={share(restore)} />}
+              <Text className="wrap">{sentence(t("{what} as of {time}", { what: restore.what, time: when(restore.at) }))} {t("Mode: {mode}.", { mode: WAYS[restore.order.way ?? "beside"].label })}</Text>
+              <Text fw={600} role="status">{restore.state === "ready" && !hasWork ? t("There is nothing to restore") : STATES[restore.state]}</Text>
+              {isOpen(restore) && <Progress aria-label={t("Progress")} animated value={share(restore)} />}
               {report && <Outcome report={report} isPreview={!restore.report} />}
               {restore.state === "ready" && restore.preview && hasWork && <Lines id={id} preview={restore.preview} />}
-              {restore.state === "running" && <Text size="sm" c="dimmed">The restore continues if you close this dialog or if a node fails.</Text>}
+              {restore.state === "running" && <Text size="sm" c="dimmed">{t("The restore continues if you close this dialog or if a node fails.")}</Text>}
             </>
           );
         }}
@@ -101,19 +101,21 @@ function share({ state, preview, report }: Restore): number {
 
 function Outcome({ report, isPreview }: { report: Report; isPreview: boolean }) {
   const { added, changed, removed, same } = report.counts;
-  const [come, become, go] = isPreview ? ["to restore", "to revert", "to move to recoverable items"] : ["restored", "reverted", "moved to recoverable items"];
+  const counts = { items: plural(added, "{n} item", "{n} items"), size: bytes(report.counts.bytes), changed, removed, same };
   return (
     <>
       <Text>
-        {counted(added, "item")} {come} ({bytes(report.counts.bytes)}), {changed.toLocaleString()} {become}, {removed.toLocaleString()} {go}, {same.toLocaleString()} unchanged.
+        {isPreview
+          ? t("{items} to restore ({size}), {changed} to revert, {removed} to move to recoverable items, {same} unchanged.", counts)
+          : t("{items} restored ({size}), {changed} reverted, {removed} moved to recoverable items, {same} unchanged.", counts)}
       </Text>
       {report.error && <Alert color="red" variant="light" title={sentence(report.error)} />}
-      {report.waiting && <Alert color="yellow" variant="light" title="The restore is waiting and will be retried automatically">{sentence(report.waiting)}</Alert>}
+      {report.waiting && <Alert color="yellow" variant="light" title={t("The restore is waiting and will be retried automatically")}>{sentence(report.waiting)}</Alert>}
       {report.problems.length > 0 && (
-        <Alert color="yellow" variant="light" title={isPreview ? "These items cannot be restored" : "These items were not restored"}>
+        <Alert color="yellow" variant="light" title={isPreview ? t("These items cannot be restored") : t("These items were not restored")}>
           <List size="sm">
             {report.problems.map((problem) => <List.Item key={problem} className="wrap">{problem}</List.Item>)}
-            {report.more_problems > 0 && <List.Item>And {report.more_problems.toLocaleString()} more. See System › Log.</List.Item>}
+            {report.more_problems > 0 && <List.Item>{t("And {count} more. See System › Log.", { count: report.more_problems })}</List.Item>}
           </List>
         </Alert>
       )}
@@ -126,16 +128,16 @@ function Lines({ id, preview }: { id: string; preview: Report }) {
   if (line) return <Changes id={id} line={line} back={() => setLine(undefined)} />;
   return (
     <>
-      <Listing label="Affected folders" rows={preview.lines} rowKey={(one) => `${one.mailbox} ${one.path}`} onOpen={setLine}
+      <Listing label={t("Affected folders")} rows={preview.lines} rowKey={(one) => `${one.mailbox} ${one.path}`} onOpen={setLine}
         columns={[
-          { title: "Folder", cell: (one) => (preview.mailboxes > 1 ? `${one.address} › ${one.name}` : one.name) },
-          { title: "To restore", cell: (one) => one.counts.added.toLocaleString() },
-          { title: "To revert", cell: (one) => one.counts.changed.toLocaleString() },
-          { title: "To recoverable items", cell: (one) => one.counts.removed.toLocaleString() },
+          { title: t("Folder"), cell: (one) => (preview.mailboxes > 1 ? `${one.address} › ${one.name}` : one.name) },
+          { title: t("To restore"), cell: (one) => one.counts.added.toLocaleString(locale) },
+          { title: t("To revert"), cell: (one) => one.counts.changed.toLocaleString(locale) },
+          { title: t("To recoverable items"), cell: (one) => one.counts.removed.toLocaleString(locale) },
         ]} />
       <Text size="sm" c="dimmed">
-        {preview.more_lines > 0 && "Not all affected folders are listed. Preview a single mailbox to see its folders. "}
-        Open a folder to see each item. Items that arrive or change after this preview are not affected.
+        {preview.more_lines > 0 && `${t("Not all affected folders are listed. Preview a single mailbox to see its folders.")} `}
+        {t("Open a folder to see each item. Items that arrive or change after this preview are not affected.")}
       </Text>
     </>
   );
@@ -151,15 +153,15 @@ function Changes({ id, line, back }: { id: string; line: Line; back: () => void 
   });
   return (
     <>
-      <Group><Button variant="default" autoFocus onClick={back}>All folders</Button><Text fw={600} className="wrap">{line.name}</Text></Group>
+      <Group><Button variant="default" autoFocus onClick={back}>{t("All folders")}</Button><Text fw={600} className="wrap">{line.name}</Text></Group>
       <Loaded query={found}>
         {({ items, total }) => (
           <>
-            <Listing label="Affected items" rows={items} rowKey={(one) => `${one.deed} ${one.item.number}`}
+            <Listing label={t("Affected items")} rows={items} rowKey={(one) => `${one.deed} ${one.item.number}`}
               columns={[
-                { title: "Subject", cell: (one) => one.item.subject || "(no subject)" },
-                { title: "From", cell: (one) => one.item.from },
-                { title: "Action", cell: (one) => DEEDS[one.deed] },
+                { title: t("Subject"), cell: (one) => one.item.subject || t("(no subject)") },
+                { title: t("From"), cell: (one) => one.item.from },
+                { title: t("Action|column"), cell: (one) => DEEDS[one.deed] },
               ]} />
             <Pages total={total} size={SIZE} page={page} onPage={setPage} />
           </>
