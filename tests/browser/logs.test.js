@@ -1,0 +1,136 @@
+// The log with its date range, download and debug topics, the list of services, and the support bundle.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect } from "node:net";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+
+const BASE = need("POSTHOUSE_URL").replace(/\/$/, "");
+const PASSWORD = need("POSTHOUSE_PASSWORD");
+const WRITE = { "x-posthouse-request": "1" };
+
+let browser, tab, page;
+before(async () => {
+  browser = await launch();
+  tab = await open(browser, BASE);
+  page = tab.page;
+  await signOn(page, BASE, "admin", PASSWORD);
+  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+});
+after(async () => {
+  try { await finish(tab); } finally { await browser?.close(); }
+});
+
+async function api(method, path, data) {
+  const response = await tab.context.request[method](`${BASE}/api/v1/${path}`, { data, headers: WRITE });
+  assert.ok(response.ok(), await response.text());
+  return response.json();
+}
+
+const button = (name) => page.getByRole("button", { name, exact: true });
+
+async function download(name) {
+  const [file] = await Promise.all([page.waitForEvent("download"), button(name).click()]);
+  return { name: file.suggestedFilename(), bytes: readFileSync(await file.path()) };
+}
+
+/** Fails a TLS handshake on the admin port, which logs a debug line, and returns the client's address as the log shows it. */
+async function failHandshake() {
+  const { hostname, port } = new URL(BASE);
+  const socket = connect(Number(port), hostname);
+  await once(socket, "connect");
+  const address = `${socket.localAddress}:${socket.localPort} `;
+  const closed = new Promise((resolve) => socket.on("error", () => {}).on("close", resolve));
+  socket.resume().write(Buffer.from([0x16, 3, 1, 0, 4, 0xff, 0, 0, 0]));
+  await closed;
+  return address;
+}
+
+const linesAbout = async (text) => (await api("get", `logs?contains=${encodeURIComponent(text)}`)).items;
+
+test("the log is searched within a date range and downloaded", async () => {
+  await go(page, "Log");
+  await assertAccessible(page);
+  await shot(page, "log");
+  await page.getByLabel("Contains").fill("serving host=");
+  await page.getByLabel("To", { exact: true }).fill("2020-01-01T00:00");
+  await button("Search").last().click();
+  await page.getByText("No matching log entries").waitFor();
+  assert.equal((await download("Download")).bytes.length, 0);
+  await page.getByLabel("From", { exact: true }).fill("2021-01-01T00:00");
+  await page.getByText("The end of the range is before its start.").waitFor();
+  await page.getByLabel("To", { exact: true }).fill("2999-01-01T00:00");
+  await button("Search").last().click();
+  await page.getByRole("cell", { name: /^serving host=/ }).waitFor();
+  const file = await download("Download");
+  assert.match(file.name, /^posthouse-log-\d{8}-\d{6}\.txt$/);
+  assert.match(file.bytes.toString(), /^\S+Z \S+ info {2}operation: serving host=.*\n$/);
+});
+
+test("a debug topic adds log lines until it is turned off", async () => {
+  await go(page, "Log");
+  assert.deepEqual(await linesAbout(await failHandshake()), []);
+  await button("Debug logging").click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Client connections").check();
+  await assertAccessible(page);
+  await shot(page, "log-debug");
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Client connections (60 minutes left)").waitFor();
+  await dialog.waitFor({ state: "hidden" });
+  await assertAccessible(page);
+  await shot(page, "log-debugging");
+  assert.deepEqual((await linesAbout(await failHandshake())).map((line) => line.level), ["debug"]);
+  await button("Turn off debug logging").click();
+  await page.getByText("Debug logging is on").waitFor({ state: "hidden" });
+  assert.deepEqual(await linesAbout(await failHandshake()), []);
+  const audit = await api("get", "audit?search=debug logging");
+  assert.deepEqual(audit.map((line) => line.text), ["disabled debug logging", "enabled debug logging for 60 minutes: clients"]);
+});
+
+test("the port that is shown for a service accepts connections", async () => {
+  await go(page, "Services");
+  await assertAccessible(page);
+  await shot(page, "services");
+  const row = page.getByRole("row").filter({ hasText: "SMTP (inbound mail)" });
+  const [, state, port, tls, ip] = await row.getByRole("cell").allTextContents();
+  assert.deepEqual([state, tls], ["Listening", "STARTTLS"]);
+  const socket = connect(Number(port), ip);
+  const [greeting] = await once(socket, "data");
+  socket.destroy();
+  assert.match(greeting.toString(), /^220 /);
+  await page.getByRole("row").filter({ hasText: "imaps" }).getByRole("link", { name: "Access rules" }).click();
+  await page.getByRole("heading", { name: "Access rules", level: 1 }).waitFor();
+});
+
+test("a support bundle is downloaded and audited, and only by full administrators", async () => {
+  await go(page, "Support bundle");
+  const file = await download("Download support bundle");
+  await page.getByText(`The support bundle ${file.name} was created.`).waitFor();
+  await assertAccessible(page);
+  await shot(page, "support");
+  for (const name of ["status.json", "cluster.json", "updates.json", "services.json", "settings.json", "log.txt"]) assert.ok(file.bytes.includes(name), name);
+  assert.equal((await api("get", "audit?search=support bundle")).length, 1);
+
+  await api("post", "users", { name: "reader", password: PASSWORD, rights: "read_only" });
+  const reader = await open(browser, BASE);
+  await signOn(reader.page, BASE, "reader", PASSWORD);
+  await reader.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+  await reader.page.goto(`${BASE}/admin/support`);
+  await reader.page.getByText("Only full administrators can download a support bundle").waitFor();
+  assert.equal((await reader.context.request.get(`${BASE}/api/v1/support-bundle`)).status(), 403);
+  await finish(reader);
+});
+
+test("the pages fit on a phone", async () => {
+  await page.setViewportSize(PHONE);
+  for (const [path, title] of Object.entries({ log: "Log", services: "Services", support: "Support bundle" })) {
+    await page.goto(`${BASE}/admin/${path}`);
+    await page.getByRole("heading", { name: title, level: 1 }).waitFor();
+    await loaded(page);
+    await assertFits(page);
+    await shot(page, `${path}-phone`);
+  }
+});
