@@ -130,7 +130,7 @@ const AREAS = {
   "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Spam and antivirus", "Outbound mail", "Limits", "Retention", "Statistics"],
   "Archive": ["Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],
-  "Authentication": ["Directories", "Active Directory join", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Failed sign-ins"],
+  "Authentication": ["Directories", "Active Directory join", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Admin access", "Failed sign-ins"],
   "System": ["Cluster", "Services", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Log", "Audit log", "Support bundle", "All settings"],
 };
 

@@ -62,6 +62,7 @@ export const AREAS: Area[] = [
     { to: "/client-certificates", label: t("Client certificates"), needs: "read" },
     { to: "/service-accounts", label: t("Service accounts"), needs: "read" },
     { to: "/access", label: t("Access rules"), needs: "read" },
+    { to: "/admin-access", label: t("Admin access"), needs: "read" },
     { to: "/failures", label: t("Failed sign-ins"), needs: "read", below: ["/causes"] },
   ] },
   { label: t("System"), icon: "server", tabs: [

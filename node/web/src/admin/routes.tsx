@@ -4,6 +4,7 @@ import { Shell } from "./parts/shell";
 import { AccessPage } from "./pages/access";
 import { AccountPage } from "./pages/account";
 import { SharingPage } from "../shared/account/sharing";
+import { AdminAccessPage } from "./pages/admin-access";
 import { AliasesPage } from "./pages/aliases";
 import { AppearancePage } from "./pages/appearance/appearance";
 import { ArchiveRulesPage } from "./pages/archive/rules";
@@ -82,6 +83,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/failures", component: FailuresPage }),
   createRoute({ getParentRoute: () => shell, path: "/causes", component: CausesPage }),
   createRoute({ getParentRoute: () => shell, path: "/access", component: AccessPage }),
+  createRoute({ getParentRoute: () => shell, path: "/admin-access", component: AdminAccessPage }),
   createRoute({ getParentRoute: () => shell, path: "/queue", component: QueuePage }),
   createRoute({ getParentRoute: () => shell, path: "/archive", component: ArchiveSearchPage }),
   createRoute({ getParentRoute: () => shell, path: "/archive-rules", component: ArchiveRulesPage }),

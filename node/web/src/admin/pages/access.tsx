@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
+import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
 import { type ChosenGroup, GroupChoice } from "../parts/group-choice";
@@ -20,26 +21,26 @@ export function AccessPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ rule?: Rule } | null>(null);
   return (
-    <Page title="Access rules" about="Access rules restrict the networks from which users can use each service. If no rule applies, access is allowed from any IP address."
-      actions={rights.full && <Button onClick={() => setOpened({})}>Add a rule</Button>}>
+    <Page title={t("Access rules")} about={t("Access rules restrict the networks from which users can use each service. If no rule applies, access is allowed from any IP address.")}
+      actions={rights.full && <Button onClick={() => setOpened({})}>{t("Add a rule")}</Button>}>
       <Loaded query={rules}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="There are no rules">All users can use all services from any network.</Empty>
+            <Empty title={t("There are no rules")}>{t("All users can use all services from any network.")}</Empty>
           ) : (
-            <Sortable label="Access rules" rows={found} rowKey={(rule) => rule.id} onOpen={(rule) => setOpened({ rule })}
+            <Sortable label={t("Access rules")} rows={found} rowKey={(rule) => rule.id} onOpen={(rule) => setOpened({ rule })}
               columns={[
-                { title: "Rule", cell: (rule) => rule.name, by: true },
-                { title: "Applies to", cell: (rule) => (rule.group ? rule.group_name ?? "deleted group" : "All users"), by: true },
-                { title: "Services", cell: (rule) => servicesLabel(rule.services), by: true },
-                { title: "Allowed networks", cell: (rule) => rule.networks.join(", ") || "None", by: true },
-                { title: "Status", cell: (rule) => <Badge color={rule.disabled ? "gray" : "green"} variant="light">{rule.disabled ? "disabled" : "enabled"}</Badge>, by: (rule) => rule.disabled },
+                { title: t("Rule"), cell: (rule) => rule.name, by: true },
+                { title: t("Applies to"), cell: (rule) => (rule.group ? rule.group_name ?? t("deleted group") : t("All users")), by: true },
+                { title: t("Services"), cell: (rule) => servicesLabel(rule.services), by: true },
+                { title: t("Allowed networks"), cell: (rule) => rule.networks.join(", ") || t("None|networks"), by: true },
+                { title: t("Status"), cell: (rule) => <Badge color={rule.disabled ? "gray" : "green"} variant="light">{rule.disabled ? t("disabled|rule") : t("enabled|rule")}</Badge>, by: (rule) => rule.disabled },
               ]} />
           )
         }
       </Loaded>
       <Text size="sm" c="dimmed" maw={640}>
-        If a rule applies to one of a user’s groups, the rules for all users are ignored for that user. The client’s IP address must be allowed by at least one applicable rule.
+        {t("If a rule applies to one of a user’s groups, the rules for all users are ignored for that user. The client’s IP address must be allowed by at least one applicable rule.")}
       </Text>
       {opened && <RuleEditor before={opened.rule} close={() => setOpened(null)} />}
     </Page>
@@ -69,20 +70,20 @@ function RuleEditor({ before, close }: { before?: Rule; close: () => void }) {
     },
   });
   return (
-    <Editor title={before?.name ?? "Add a rule"} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before?.name ?? t("Add a rule")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => ticks.length > 0 && save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton label="Delete rule" what={before.name} consequence="Access will be determined by the remaining rules." onRemoved={close}
+        <RemoveButton label={t("Delete rule")} what={before.name} consequence={t("Access will be determined by the remaining rules.")} onRemoved={close}
           remove={() => api("delete", "/access-rules/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        <TextInput label="Name" required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} data-autofocus />
-        <GroupChoice label="Applies to group" description="Includes members of nested groups. Leave empty to apply the rule to all users." placeholder="All users" groups={group} set={setGroup} most={1}
+        <TextInput label={t("Name")} required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} data-autofocus />
+        <GroupChoice label={t("Applies to group")} description={t("Includes members of nested groups. Leave empty to apply the rule to all users.")} placeholder={t("All users")} groups={group} set={setGroup} most={1}
           readOnly={readOnly} error={fieldError(save.error, "group")} />
-        <ServiceChoice label="Services" of={SERVICES} ticks={ticks} set={setTicks} readOnly={readOnly} error={fieldError(save.error, "services")} />
-        <Textarea label="Allowed networks" description="One per line, such as 10.0.0.0/8 or 2001:db8::/32. If the list is empty, the rule allows no network." value={networks} readOnly={readOnly} autosize minRows={2}
+        <ServiceChoice label={t("Services")} of={SERVICES} ticks={ticks} set={setTicks} readOnly={readOnly} error={fieldError(save.error, "services")} />
+        <Textarea label={t("Allowed networks")} description={t("One per line, such as 10.0.0.0/8 or 2001:db8::/32. If the list is empty, the rule allows no network.")} value={networks} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => setNetworks(e.currentTarget.value)} error={fieldError(save.error, "networks")} autoCapitalize="none" spellCheck={false} />
-        <Switch label="Enabled" description="Open sessions that the rule does not allow end immediately." checked={!disabled} disabled={readOnly} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
+        <Switch label={t("Enabled")} description={t("Open sessions that the rule does not allow end immediately.")} checked={!disabled} disabled={readOnly} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
       </Stack>
     </Editor>
   );

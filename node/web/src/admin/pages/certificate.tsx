@@ -1,36 +1,74 @@
-import { Alert, Anchor, Button, Checkbox, Code, FileButton, Group, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
+import { Alert, Anchor, Button, Checkbox, Code, Group, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../shared/api/client";
 import { when } from "../../shared/format";
+import { said, t } from "../../shared/language";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
+import { WithElements } from "../parts/with-elements";
+import { PemDialog, PfxDialog } from "./certificate-import";
+import { CompleteDialog, PendingRequest, RequestDialog } from "./certificate-request";
 
 type Tls = Schemas["TlsView"];
 
 export function CertificatePage() {
-  const seen = useQuery({
-    queryKey: ["tls"],
-    queryFn: () => api("get", "/tls"),
-    refetchInterval: (query) => query.state.data && isAwaited(query.state.data) ? 5000 : false,
-  });
+  // A node loads a new certificate a few seconds after it was installed or ordered.
+  const seen = useQuery({ queryKey: ["tls"], queryFn: () => api("get", "/tls"), refetchInterval: 5000 });
+  const queries = useQueryClient();
   const rights = useRights();
+  const [dialog, setDialog] = useState<"pfx" | "pem" | "request" | "complete" | null>(null);
+  const [installed, setInstalled] = useState(false);
+  const open = (next: typeof dialog) => { setInstalled(false); setDialog(next); };
+  const close = () => setDialog(null);
+  const onInstalled = async () => {
+    await queries.invalidateQueries();
+    setInstalled(true);
+    close();
+  };
   return (
-    <Page title="TLS certificate" about="The certificate that every node presents to mail clients and browsers.">
+    <Page title={t("TLS certificate")} about={t("The certificate that every node presents to mail clients and browsers.")}>
       <Loaded query={seen}>
         {(tls) => (
           <Stack gap="lg">
+            {installed && tls.given && <Alert color="green" variant="light" role="status" title={t("All nodes will use the certificate within seconds")} />}
             <Shown tls={tls} />
-            {tls.misfits.length > 0 && <Misfits tls={tls} />}
+            {tls.request && <PendingRequest request={tls.request} acme={tls.orders.agreed} onComplete={() => open("complete")} />}
+            {rights.full && !tls.orders.agreed && <OwnCertificate pending={Boolean(tls.request)} open={open} />}
             {rights.full && <Orders tls={tls} />}
-            {rights.full && !tls.orders.agreed && <Give />}
+            {tls.misfits.length > 0 && <Misfits tls={tls} />}
+            {dialog === "request" && <RequestDialog suggested={suggestedNames(tls)} close={close} />}
           </Stack>
         )}
       </Loaded>
+      {dialog === "pfx" && <PfxDialog close={close} onInstalled={onInstalled} />}
+      {dialog === "pem" && <PemDialog close={close} onInstalled={onInstalled} />}
+      {dialog === "complete" && <CompleteDialog close={close} onInstalled={onInstalled} />}
     </Page>
+  );
+}
+
+/** The names for a new request: those of the current certificate, and those that it lacks. */
+function suggestedNames(tls: Tls): string[] {
+  return [...new Set([...tls.names, ...tls.missing, ...(tls.presented && !tls.given ? [tls.presented.node] : [])])];
+}
+
+function OwnCertificate({ pending, open }: { pending: boolean; open: (dialog: "pfx" | "pem" | "request") => void }) {
+  return (
+    <Paper withBorder p="md">
+      <Stack>
+        <Title order={2} size="h4">{t("Certificate from a public or company CA")}</Title>
+        <Text maw={640}>{t("Import a certificate that you already have, or create a signing request to obtain a new one.")}</Text>
+        <Group>
+          <Button variant="default" onClick={() => open("pfx")}>{t("Import a PFX file")}</Button>
+          <Button variant="default" onClick={() => open("pem")}>{t("Upload PEM files")}</Button>
+          {!pending && <Button variant="default" onClick={() => open("request")}>{t("Create a signing request (CSR)")}</Button>}
+        </Group>
+      </Stack>
+    </Paper>
   );
 }
 
@@ -41,32 +79,39 @@ function Shown({ tls }: { tls: Tls }) {
   const queries = useQueryClient();
   const rights = useRights();
   const reset = useMutation({ mutationFn: () => api("delete", "/tls"), onSuccess: () => queries.invalidateQueries() });
-  const given = tls.ordered ? "ACME certificate" : "Uploaded certificate";
+  const given = tls.ordered ? t("ACME certificate") : t("Uploaded certificate");
+  const issuer = tls.issuer || t("(not issued yet)");
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
         <ProblemAlert error={reset.error} />
-        <Title order={2} size="h4">{tls.given ? given : "Certificate from the built-in certificate authority (CA)"}</Title>
-        <Text className="wrap">Issued by {tls.issuer || "(not issued yet)"}{tls.ends ? `, valid until ${when(tls.ends)}` : ""}</Text>
-        {tls.names.length > 0 && <Text className="wrap">Valid for {tls.names.join(", ")}{tls.given ? "" : " and each node’s host name"}</Text>}
-        <Text size="sm" c="dimmed">SHA-256 fingerprint</Text>
+        <Title order={2} size="h4">{tls.given ? given : t("Certificate from the built-in certificate authority (CA)")}</Title>
+        <Text className="wrap">{tls.ends ? t("Issued by {issuer}, valid until {time}", { issuer, time: when(tls.ends) }) : t("Issued by {issuer}", { issuer })}</Text>
+        {tls.given && tls.names.length > 0 && <Text className="wrap">{t("Valid for {names}", { names: tls.names.join(", ") })}</Text>}
+        {!tls.given && tls.presented && (
+          <Text className="wrap">
+            {t("The certificate of node {node} covers {names} and is valid until {time}.", { node: tls.presented.node, names: tls.presented.names.join(", "), time: when(tls.presented.ends) })}
+            {" "}{t("The built-in CA renews each node’s certificate automatically.")}
+          </Text>
+        )}
+        <Text size="sm" c="dimmed">{tls.given ? t("SHA-256 fingerprint") : t("SHA-256 fingerprint of the CA certificate")}</Text>
         <Code className="wrap">{tls.fingerprint}</Code>
         <Text size="sm" c="dimmed">
-          Key types: {tls.kinds.join(", ")}. Each client receives the first type that it supports. The built-in CA issues a certificate for any type that you have not provided.
+          {t("Key types: {types}. Each client receives the first type that it supports. The built-in CA issues a certificate for any type that you have not provided.", { types: tls.kinds.join(", ") })}
         </Text>
-        {tls.warning && <Alert color="red" variant="light" title={sentence(tls.warning)} />}
+        {tls.warning && <Alert color="red" variant="light" title={said(sentence(tls.warning))} />}
         {tls.missing.length > 0 && (
-          <Alert color="yellow" variant="light" title="The certificate does not cover all host names">
-            Clients that connect to {tls.missing.join(", ")} will show a certificate warning.
+          <Alert color="yellow" variant="light" title={t("The certificate does not cover all host names")}>
+            {t("Clients that connect to {names} will show a certificate warning.", { names: tls.missing.join(", ") })}
           </Alert>
         )}
         <Group>
-          <Button component="a" variant="default" href="/api/v1/tls/authority" download="posthouse-ca.pem">Download the built-in CA certificate</Button>
-          {tls.given && rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>Revert to the built-in CA</Button>}
+          <Button component="a" variant="default" href="/api/v1/tls/authority" download="posthouse-ca.pem">{t("Download the built-in CA certificate")}</Button>
+          {tls.given && rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>{t("Revert to the built-in CA")}</Button>}
         </Group>
         {!tls.given && (
           <Text size="sm" c="dimmed">
-            Clients trust this certificate once the CA certificate is installed on their computer. To add host names, use the setting <Code>tls.names</Code>.
+            <WithElements text={t("Clients trust this certificate once the CA certificate is installed on their computer. To add host names, use the setting {setting}.")} elements={{ setting: <Code>tls.names</Code> }} />
           </Text>
         )}
       </Stack>
@@ -78,13 +123,13 @@ function Shown({ tls }: { tls: Tls }) {
 function Misfits({ tls }: { tls: Tls }) {
   return (
     <Stack gap="xs">
-      <Title order={2} size="h4">Recent TLS handshake failures</Title>
-      <Text size="sm" maw={640}>These clients failed to connect to this node in the last seven days. Unfamiliar IP addresses are usually Internet scanners.</Text>
-      <Listing label="TLS handshake failures" rows={tls.misfits} rowKey={(one) => one.address}
+      <Title order={2} size="h4">{t("Recent TLS handshake failures")}</Title>
+      <Text size="sm" maw={640}>{t("These clients failed to connect to this node in the last seven days. Unfamiliar IP addresses are usually Internet scanners.")}</Text>
+      <Listing label={t("TLS handshake failures")} rows={tls.misfits} rowKey={(one) => one.address}
         columns={[
-          { title: "IP address", cell: (one) => one.address },
-          { title: "Last attempt", cell: (one) => when(one.at) },
-          { title: "Reason", cell: (one) => sentence(one.reason) },
+          { title: t("IP address"), cell: (one) => one.address },
+          { title: t("Last attempt"), cell: (one) => when(one.at) },
+          { title: t("Reason"), cell: (one) => said(sentence(one.reason)) },
         ]} />
     </Stack>
   );
@@ -108,90 +153,36 @@ function Orders({ tls }: { tls: Tls }) {
   return (
     <Paper withBorder p="md">
       <Stack>
-        <Title order={2} size="h4">Let’s Encrypt (ACME)</Title>
+        <Title order={2} size="h4">{t("Let’s Encrypt (ACME)")}</Title>
         {orders.agreed ? (
           <>
             <Text className="wrap">
-              {isAwaited(tls) ? `Requesting a certificate from ${orders.directory}…` : `The certificate was obtained from ${orders.directory} and is renewed automatically.`}
-              {orders.terms && <> <Anchor href={orders.terms} target="_blank" rel="noreferrer">Terms of service</Anchor></>}
+              {isAwaited(tls) ? t("Requesting a certificate from {url}…", { url: orders.directory }) : t("The certificate was obtained from {url} and is renewed automatically.", { url: orders.directory })}
+              {orders.terms && <> <Anchor href={orders.terms} target="_blank" rel="noreferrer">{t("Terms of service")}</Anchor></>}
             </Text>
             {orders.left_out.length > 0 && (
-              <Text size="sm">Not included: {orders.left_out.join(", ")}. Public CAs do not issue certificates for internal names.</Text>
+              <Text size="sm">{t("Not included: {names}. Public CAs do not issue certificates for internal names.", { names: orders.left_out.join(", ") })}</Text>
             )}
             {orders.problem && (
-              <Alert color="yellow" variant="light" title="A new certificate could not be obtained">
-                {sentence(orders.problem)}{orders.next ? ` Next attempt: ${when(orders.next)}.` : ""}
+              <Alert color="yellow" variant="light" title={t("A new certificate could not be obtained")}>
+                {said(sentence(orders.problem))} {orders.next ? t("Next attempt: {time}.", { time: when(orders.next) }) : ""}
               </Alert>
             )}
             <ProblemAlert error={end.error} />
-            <Group><Button variant="default" loading={end.isPending} onClick={() => end.mutate()}>Disable ACME</Button></Group>
+            <Group><Button variant="default" loading={end.isPending} onClick={() => end.mutate()}>{t("Disable ACME")}</Button></Group>
           </>
         ) : (
           <>
             <Text maw={640}>
-              An ACME CA such as Let’s Encrypt issues a certificate for the nodes’ host names, which is then renewed automatically.
-              The nodes must be reachable from the Internet on port 443.
+              {t("An ACME CA such as Let’s Encrypt issues a certificate for the nodes’ host names, which is then renewed automatically. The nodes must be reachable from the Internet on port 443.")}
             </Text>
-            <TextInput label="ACME directory URL" value={directory} onChange={(e) => setDirectory(e.currentTarget.value)} maw={640} />
-            <Checkbox label="I agree to the terms of service of this CA" checked={agreed} onChange={(e) => setAgreed(e.currentTarget.checked)} />
+            <TextInput label={t("ACME directory URL")} value={directory} onChange={(e) => setDirectory(e.currentTarget.value)} maw={640} />
+            <Checkbox label={t("I agree to the terms of service of this CA")} checked={agreed} onChange={(e) => setAgreed(e.currentTarget.checked)} />
             <ProblemAlert error={begin.error} />
-            <Group><Button disabled={!agreed || !directory.trim()} loading={begin.isPending} onClick={() => begin.mutate()}>Enable ACME</Button></Group>
+            <Group><Button disabled={!agreed || !directory.trim()} loading={begin.isPending} onClick={() => begin.mutate()}>{t("Enable ACME")}</Button></Group>
           </>
         )}
       </Stack>
     </Paper>
-  );
-}
-
-type Files = { certificate: File | null; key: File | null };
-
-function Give() {
-  const queries = useQueryClient();
-  const [first, setFirst] = useState<Files>({ certificate: null, key: null });
-  const [second, setSecond] = useState<Files>({ certificate: null, key: null });
-  const give = useMutation({
-    mutationFn: async () => api("put", "/tls", {
-      body: {
-        certificate: (await first.certificate?.text()) ?? "",
-        key: (await first.key?.text()) ?? "",
-        second_certificate: await second.certificate?.text(),
-        second_key: await second.key?.text(),
-      },
-    }),
-    onSuccess: () => {
-      setFirst({ certificate: null, key: null });
-      setSecond({ certificate: null, key: null });
-      return queries.invalidateQueries();
-    },
-  });
-  return (
-    <Paper withBorder p="md">
-      <Stack>
-        <Title order={2} size="h4">Upload a certificate from a public or company CA</Title>
-        <Text>The certificate should cover every node’s host name and every shared name; wildcards are supported. Both files must be in PEM format, and the key must not have a password. The key is stored encrypted and is never shown again.</Text>
-        <ProblemAlert error={give.error} />
-        {give.isSuccess && <Alert color="green" variant="light" role="status" title="All nodes will use the certificate within seconds" />}
-        <Choose files={first} set={setFirst} label="" />
-        <Text size="sm" c="dimmed">If you have both an RSA and an ECDSA certificate, upload both, because older clients support only one type.</Text>
-        <Choose files={second} set={setSecond} label="Second " />
-        <Group>
-          <Button disabled={!first.certificate || !first.key} loading={give.isPending} onClick={() => give.mutate()}>Install certificate</Button>
-        </Group>
-      </Stack>
-    </Paper>
-  );
-}
-
-function Choose({ files, set, label }: { files: Files; set: (files: Files) => void; label: string }) {
-  const named = (text: string) => label ? `${label}${text.toLowerCase()}` : text;
-  return (
-    <Group>
-      <FileButton onChange={(certificate) => set({ ...files, certificate })} inputProps={{ "aria-label": named("Certificate file") }}>
-        {(props) => <Button {...props} variant="default">{files.certificate?.name ?? named("Certificate chain")}</Button>}
-      </FileButton>
-      <FileButton onChange={(key) => set({ ...files, key })} inputProps={{ "aria-label": named("Key file") }}>
-        {(props) => <Button {...props} variant="default">{files.key?.name ?? named("Private key")}</Button>}
-      </FileButton>
-    </Group>
   );
 }

@@ -5,6 +5,7 @@ import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
 import { Failures } from "../../shared/parts/failures";
@@ -20,19 +21,19 @@ export function FailuresPage() {
     refetchInterval: 10_000,
   });
   return (
-    <Page title="Failed sign-ins" about="The most recent failed sign-ins on all nodes, with their cause and remedy. These details are not shown to the client."
-      actions={<><Unlock /><Button component={Link} to="/causes" variant="default">All causes</Button></>}>
-      <TextInput type="search" aria-label="Name" placeholder="Filter by username or principal" maw={420} value={name}
+    <Page title={t("Failed sign-ins")} about={t("The most recent failed sign-ins on all nodes, with their cause and remedy. These details are not shown to the client.")}
+      actions={<><Unlock /><Button component={Link} to="/causes" variant="default">{t("All causes")}</Button></>}>
+      <TextInput type="search" aria-label={t("Name")} placeholder={t("Filter by username or principal")} maw={420} value={name}
         onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" />
       <Loaded query={failures}>
         {({ items, silent }) => (
           <>
             {silent.length > 0 && (
-              <Alert color="yellow" variant="light" role="status" title="Some nodes are not responding">
-                Failed sign-ins on these nodes are not shown: {silent.join(", ")}
+              <Alert color="yellow" variant="light" role="status" title={t("Some nodes are not responding")}>
+                {t("Failed sign-ins on these nodes are not shown: {nodes}", { nodes: silent.join(", ") })}
               </Alert>
             )}
-            {items.length === 0 ? <Empty title="There are no failed sign-ins" /> : <Failures failures={items} />}
+            {items.length === 0 ? <Empty title={t("There are no failed sign-ins")} /> : <Failures failures={items} />}
           </>
         )}
       </Loaded>
@@ -50,13 +51,13 @@ function Unlock() {
   if (!rights.full) return null;
   return (
     <>
-      <Button variant="default" onClick={() => setAsking(true)}>Clear a lockout</Button>
+      <Button variant="default" onClick={() => setAsking(true)}>{t("Clear a lockout")}</Button>
       {asking && (
-        <Editor title="Clear a lockout" opened onClose={close} busy={unlock.isPending} error={unlock.error} save="Unlock" onSave={unlock.isSuccess ? undefined : () => unlock.mutate()}>
-          <Text size="sm">After too many failed sign-ins, a user or an IP address is locked out for several minutes. Unlocking takes effect immediately on all nodes.</Text>
-          <TextInput label="User or IP address" description="For example, anna or 192.0.2.7" required value={name} readOnly={unlock.isSuccess} onChange={(e) => setName(e.currentTarget.value)}
+        <Editor title={t("Clear a lockout")} opened onClose={close} busy={unlock.isPending} error={unlock.error} save={t("Unlock")} onSave={unlock.isSuccess ? undefined : () => unlock.mutate()}>
+          <Text size="sm">{t("After too many failed sign-ins, a user or an IP address is locked out for several minutes. Unlocking takes effect immediately on all nodes.")}</Text>
+          <TextInput label={t("User or IP address")} description={t("For example, anna or 192.0.2.7")} required value={name} readOnly={unlock.isSuccess} onChange={(e) => setName(e.currentTarget.value)}
             error={fieldError(unlock.error, "name")} autoCapitalize="none" spellCheck={false} data-autofocus />
-          {unlock.isSuccess && <Alert color="green" variant="light" role="status" title={`${name.trim()} is not locked out`} />}
+          {unlock.isSuccess && <Alert color="green" variant="light" role="status" title={t("{name} is not locked out", { name: name.trim() })} />}
         </Editor>
       )}
     </>

@@ -7,10 +7,12 @@ import { useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines, when } from "../../shared/format";
 import { useDomains } from "../parts/accounts";
+import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
+import { WithElements } from "../parts/with-elements";
 
 type Membership = Schemas["MembershipView"];
 
@@ -20,18 +22,18 @@ export function JoinPage() {
   const [joining, setJoining] = useState(false);
   const [commands, setCommands] = useState(false);
   return (
-    <Page title="Active Directory join" about="As a member of an Active Directory domain, this cluster synchronises the domain’s accounts and accepts their Kerberos tickets for single sign-on."
+    <Page title={t("Active Directory join")} about={t("As a member of an Active Directory domain, this cluster synchronises the domain’s accounts and accepts their Kerberos tickets for single sign-on.")}
       actions={rights.full && (
         <Group>
-          <Button variant="default" onClick={() => setCommands(true)}>Manual setup commands</Button>
-          <Button onClick={() => setJoining(true)}>Join Active Directory</Button>
+          <Button variant="default" onClick={() => setCommands(true)}>{t("Manual setup commands")}</Button>
+          <Button onClick={() => setJoining(true)}>{t("Join Active Directory")}</Button>
         </Group>
       )}>
       <Loaded query={members}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="This cluster has not joined an Active Directory domain">
-              To join, you need the name of the Active Directory domain and an administrator’s credentials, which are used once and not stored. Without them, use the manual setup commands.
+            <Empty title={t("This cluster has not joined an Active Directory domain")}>
+              {t("To join, you need the name of the Active Directory domain and an administrator’s credentials, which are used once and not stored. Without them, use the manual setup commands.")}
             </Empty>
           ) : (
             <>{found.map((member) => <MemberCard key={member.id} member={member} />)}</>
@@ -63,33 +65,34 @@ function MemberCard({ member }: { member: Membership }) {
       <Stack gap="xs">
         <Title order={2} size="h4">{member.domain}</Title>
         <Text>
-          Computer account <Code>{member.account}</Code>, key version {member.key_version}, password set {when(member.password_set)}
-          {member.former_keys.length > 0 && `; tickets with key version ${member.former_keys.join(", ")} are still accepted`}
+          <WithElements text={t("Computer account {account}, key version {version}, password set {time}", { version: String(member.key_version), time: when(member.password_set) })}
+            elements={{ account: <Code>{member.account}</Code> }} />
+          {member.former_keys.length > 0 && `; ${t("tickets with key version {versions} are still accepted", { versions: member.former_keys.join(", ") })}`}
         </Text>
         <Text size="sm" c="dimmed" className="wrap">{member.dn}</Text>
-        <Text>Kerberos tickets are accepted for {member.hosts.join(", ")}.</Text>
+        <Text>{t("Kerberos tickets are accepted for {hosts}.", { hosts: member.hosts.join(", ") })}</Text>
         {member.missing.length > 0 && (
-          <Alert color="yellow" variant="light" title="Service principal names (SPNs) are missing in Active Directory">
-            A domain administrator can register them with these commands: {member.missing.map((name) => <Code key={name} block className="pre">{`setspn -S ${name} ${member.account.replace("$", "")}`}</Code>)}
+          <Alert color="yellow" variant="light" title={t("Service principal names (SPNs) are missing in Active Directory")}>
+            {t("A domain administrator can register them with these commands:")} {member.missing.map((name) => <Code key={name} block className="pre">{`setspn -S ${name} ${member.account.replace("$", "")}`}</Code>)}
           </Alert>
         )}
         {rotate.data && (
-          <Alert color="green" variant="light" role="status" title="The computer account password was changed">
-            {rotate.data.overlap_until > Date.now() ? `Tickets with the previous key are accepted until ${when(rotate.data.overlap_until)}.` : "Tickets with the previous key are rejected."}
+          <Alert color="green" variant="light" role="status" title={t("The computer account password was changed")}>
+            {rotate.data.overlap_until > Date.now() ? t("Tickets with the previous key are accepted until {time}.", { time: when(rotate.data.overlap_until) }) : t("Tickets with the previous key are rejected.")}
           </Alert>
         )}
         {rights.full && (
           <Group>
-            <Button variant="default" onClick={() => { rotate.reset(); setNow(false); setDialog("rotate"); }}>Change account password</Button>
-            <Button variant="default" onClick={() => setDialog("names")}>Register SPNs</Button>
-            <Button color="red" variant="light" onClick={() => setDialog("leave")}>Leave</Button>
+            <Button variant="default" onClick={() => { rotate.reset(); setNow(false); setDialog("rotate"); }}>{t("Change account password")}</Button>
+            <Button variant="default" onClick={() => setDialog("names")}>{t("Register SPNs")}</Button>
+            <Button color="red" variant="light" onClick={() => setDialog("leave")}>{t("Leave|domain")}</Button>
           </Group>
         )}
-        <Confirm opened={dialog === "rotate"} title={`Change the password of ${member.account}?`} action="Change password" busy={rotate.isPending} error={rotate.error}
+        <Confirm opened={dialog === "rotate"} title={t("Change the password of {account}?", { account: member.account })} action={t("Change password")} busy={rotate.isPending} error={rotate.error}
           onConfirm={() => rotate.mutate()} onClose={close}>
           <Stack>
-            <Text>The new password is generated automatically, and you do not need to know it. Existing tickets remain valid until they expire.</Text>
-            <Checkbox label="Reject tickets with previous keys immediately" description="Use this if a node or a backup was stolen. Users get new tickets when they next sign in to their computers." checked={now}
+            <Text>{t("The new password is generated automatically, and you do not need to know it. Existing tickets remain valid until they expire.")}</Text>
+            <Checkbox label={t("Reject tickets with previous keys immediately")} description={t("Use this if a node or a backup was stolen. Users get new tickets when they next sign in to their computers.")} checked={now}
               onChange={(e) => setNow(e.currentTarget.checked)} />
           </Stack>
         </Confirm>
@@ -115,16 +118,16 @@ function NamesEditor({ member, close }: { member: Membership; close: () => void 
     },
   });
   return (
-    <Editor title={`Service principal names of ${member.account}`} opened onClose={close} busy={set.isPending} error={set.error} save="Register" onSave={set.data ? undefined : () => set.mutate()}>
+    <Editor title={t("Service principal names of {account}", { account: member.account })} opened onClose={close} busy={set.isPending} error={set.error} save={t("Register|SPN")} onSave={set.data ? undefined : () => set.mutate()}>
       <Stack>
-        <Text size="sm">Kerberos needs service principal names (SPNs) for each host name that clients use. The nodes’ host names are always registered.</Text>
-        <Textarea label="Additional host names" description="One per line" autosize minRows={1} autoCapitalize="none" spellCheck={false} value={names}
+        <Text size="sm">{t("Kerberos needs service principal names (SPNs) for each host name that clients use. The nodes’ host names are always registered.")}</Text>
+        <Textarea label={t("Additional host names")} description={t("One per line")} autosize minRows={1} autoCapitalize="none" spellCheck={false} value={names}
           error={fieldError(set.error, "names")} onChange={(e) => setNames(e.currentTarget.value)} />
-        <TextInput label="Administrator" value={user} autoComplete="off" autoCapitalize="none" spellCheck={false} error={fieldError(set.error, "user")} onChange={(e) => setUser(e.currentTarget.value)} />
-        <PasswordInput label="Password" description="Used once and not stored" autoComplete="off" value={password} error={fieldError(set.error, "password")}
+        <TextInput label={t("Administrator")} value={user} autoComplete="off" autoCapitalize="none" spellCheck={false} error={fieldError(set.error, "user")} onChange={(e) => setUser(e.currentTarget.value)} />
+        <PasswordInput label={t("Password")} description={t("Used once and not stored")} autoComplete="off" value={password} error={fieldError(set.error, "password")}
           onChange={(e) => setPassword(e.currentTarget.value)} />
         {set.data && set.data.notes.length > 0 && (
-          <Alert color="yellow" variant="light" title="Some SPNs are still missing">{set.data.notes.join(", ")}</Alert>
+          <Alert color="yellow" variant="light" title={t("Some SPNs are still missing")}>{set.data.notes.join(", ")}</Alert>
         )}
       </Stack>
     </Editor>
@@ -176,45 +179,45 @@ function JoinEditor({ close }: { close: () => void }) {
   const error = join.error ?? look.error;
   if (join.data) {
     return (
-      <Editor title="Joined" opened onClose={close} busy={false} error={null}>
-        <Alert color="green" variant="light" role="status" title={`${join.data.account} is a member of ${join.data.domain}`}>
-          A test sign-in as {join.data.proven} succeeded. Accounts are being synchronised.
+      <Editor title={t("Joined|domain")} opened onClose={close} busy={false} error={null}>
+        <Alert color="green" variant="light" role="status" title={t("{account} is a member of {domain}", { account: join.data.account, domain: join.data.domain })}>
+          {t("A test sign-in as {name} succeeded. Accounts are being synchronised.", { name: join.data.proven })}
         </Alert>
-        {join.data.trusts.map((text) => <Text key={text} size="sm">Add this Active Directory domain separately if its users need mailboxes on this server: {text}</Text>)}
-        {join.data.warnings.map((text) => <Alert key={text} color="yellow" variant="light">{text}</Alert>)}
+        {join.data.trusts.map((text) => <Text key={text} size="sm">{t("Add this Active Directory domain separately if its users need mailboxes on this server: {domain}", { domain: text })}</Text>)}
+        {join.data.warnings.map((text) => <Alert key={text} color="yellow" variant="light">{said(text)}</Alert>)}
       </Editor>
     );
   }
   return (
-    <Editor title="Join Active Directory" opened onClose={close} busy={look.isPending || join.isPending} error={null} save="Join"
+    <Editor title={t("Join Active Directory")} opened onClose={close} busy={look.isPending || join.isPending} error={null} save={t("Join|domain")}
       onSave={() => void go().catch(() => undefined)}>
       <Stack>
-        <TextInput label="Active Directory domain" description="The DNS name, such as ad.example.com" required autoCapitalize="none" spellCheck={false}
+        <TextInput label={t("Active Directory domain")} description={t("The DNS name, such as ad.example.com")} required autoCapitalize="none" spellCheck={false}
           value={domain} error={fieldError(error, "domain")} onChange={(e) => setDomain(e.currentTarget.value)} />
-        <TextInput label="Administrator" description="Any user who is allowed to create computer accounts in the container below" required autoCapitalize="none"
+        <TextInput label={t("Administrator")} description={t("Any user who is allowed to create computer accounts in the container below")} required autoCapitalize="none"
           spellCheck={false} autoComplete="off" value={user} error={fieldError(error, "user")} onChange={(e) => setUser(e.currentTarget.value)} />
-        <PasswordInput label="Password" description="Used once and not stored" required autoComplete="off" value={password}
+        <PasswordInput label={t("Password")} description={t("Used once and not stored")} required autoComplete="off" value={password}
           error={fieldError(error, "password")} onChange={(e) => setPassword(e.currentTarget.value)} />
-        <Textarea label="Additional host names" description="Names that clients use in addition to the nodes’ host names, one per line" autosize minRows={1}
+        <Textarea label={t("Additional host names")} description={t("Names that clients use in addition to the nodes’ host names, one per line")} autosize minRows={1}
           autoCapitalize="none" spellCheck={false} value={names} error={fieldError(error, "names")} onChange={(e) => setNames(e.currentTarget.value)} />
         {domains.length > 1 && (
-          <Select label="Mail domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false}
+          <Select label={t("Mail domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false}
             value={mailDomain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setMailDomain} />
         )}
-        <TextInput label="Computer account name" value={computer} error={fieldError(error, "computer")}
+        <TextInput label={t("Computer account name")} value={computer} error={fieldError(error, "computer")}
           onChange={(e) => setComputer(e.currentTarget.value)} />
-        <TextInput label="Container" description="For example, OU=Servers. Leave empty to use the default container." spellCheck={false} value={ou}
+        <TextInput label={t("Container")} description={t("For example, OU=Servers. Leave empty to use the default container.")} spellCheck={false} value={ou}
           error={fieldError(error, "ou")} onChange={(e) => setOu(e.currentTarget.value)} />
-        <Textarea label="Domain controllers" description="One per line. Leave empty to discover them through DNS." autosize minRows={1} autoCapitalize="none"
+        <Textarea label={t("Domain controllers")} description={t("One per line. Leave empty to discover them through DNS.")} autosize minRows={1} autoCapitalize="none"
           spellCheck={false} value={controllers} onChange={(e) => setControllers(e.currentTarget.value)} />
-        <Switch label="Use StartTLS on port 389 instead of LDAPS" checked={startTls} onChange={(e) => setStartTls(e.currentTarget.checked)} />
-        <Switch label="Take over an existing computer account with this name" checked={replace} onChange={(e) => setReplace(e.currentTarget.checked)} />
+        <Switch label={t("Use StartTLS on port 389 instead of LDAPS")} checked={startTls} onChange={(e) => setStartTls(e.currentTarget.checked)} />
+        <Switch label={t("Take over an existing computer account with this name")} checked={replace} onChange={(e) => setReplace(e.currentTarget.checked)} />
         {shown && (
-          <Alert color="yellow" variant="light" title="The domain controller’s certificate was not issued by a trusted CA">
+          <Alert color="yellow" variant="light" title={t("The domain controller’s certificate was not issued by a trusted CA")}>
             <Stack gap="xs">
-              <Text size="sm" className="wrap">Issued to {shown.subject} by {shown.issuer}. Compare this fingerprint with the one on the domain controller:</Text>
+              <Text size="sm" className="wrap">{t("Issued to {subject} by {issuer}. Compare this fingerprint with the one on the domain controller:", { subject: shown.subject, issuer: shown.issuer })}</Text>
               <Code block className="pre">{shown.fingerprint}</Code>
-              <Checkbox label="The fingerprints match: trust this certificate" checked={agreed === shown.fingerprint}
+              <Checkbox label={t("The fingerprints match: trust this certificate")} checked={agreed === shown.fingerprint}
                 onChange={(e) => setAgreed(e.currentTarget.checked ? shown.fingerprint : null)} />
             </Stack>
           </Alert>
@@ -242,15 +245,15 @@ function LeaveEditor({ member, close }: { member: Membership; close: () => void 
     },
   });
   return (
-    <Editor title={`Leave ${member.domain}`} opened onClose={close} busy={leave.isPending} error={leave.error} save="Leave"
+    <Editor title={t("Leave {domain}", { domain: member.domain })} opened onClose={close} busy={leave.isPending} error={leave.error} save={t("Leave|domain")}
       onSave={leave.data ? undefined : () => leave.mutate()}>
       <Stack>
-        <Text>Kerberos tickets will no longer be accepted, and the synchronised accounts will be disabled. The accounts and their mailboxes are not deleted.</Text>
-        <TextInput label="Administrator" value={user} autoComplete="off" onChange={(e) => setUser(e.currentTarget.value)} />
-        <PasswordInput label="Password" description="Without a password, the computer account is not deleted from Active Directory." autoComplete="off" value={password}
+        <Text>{t("Kerberos tickets will no longer be accepted, and the synchronised accounts will be disabled. The accounts and their mailboxes are not deleted.")}</Text>
+        <TextInput label={t("Administrator")} value={user} autoComplete="off" onChange={(e) => setUser(e.currentTarget.value)} />
+        <PasswordInput label={t("Password")} description={t("Without a password, the computer account is not deleted from Active Directory.")} autoComplete="off" value={password}
           onChange={(e) => setPassword(e.currentTarget.value)} />
-        <Switch label="Keep the directory connection (disabled) and leave its accounts unchanged" checked={keep} onChange={(e) => setKeep(e.currentTarget.checked)} />
-        {leave.data?.notes.map((note) => <Alert key={note} color="yellow" variant="light">{note}</Alert>)}
+        <Switch label={t("Keep the directory connection (disabled) and leave its accounts unchanged")} checked={keep} onChange={(e) => setKeep(e.currentTarget.checked)} />
+        {leave.data?.notes.map((note) => <Alert key={note} color="yellow" variant="light">{said(note)}</Alert>)}
       </Stack>
     </Editor>
   );
@@ -263,24 +266,25 @@ function CommandsEditor({ close }: { close: () => void }) {
     mutationFn: () => api("get", "/directories/commands", { query: { domain: domain.trim(), names: lines(names).join(",") } }),
   });
   return (
-    <Editor title="Commands for the Active Directory administrator" opened onClose={close} busy={show.isPending} error={show.error} save="Show commands"
+    <Editor title={t("Commands for the Active Directory administrator")} opened onClose={close} busy={show.isPending} error={show.error} save={t("Show commands")}
       onSave={() => show.mutate()}>
       <Stack>
-        <TextInput label="Active Directory domain" required value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
-        <Textarea label="Additional host names" autosize minRows={1} value={names} onChange={(e) => setNames(e.currentTarget.value)} />
+        <TextInput label={t("Active Directory domain")} required value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
+        <Textarea label={t("Additional host names")} autosize minRows={1} value={names} onChange={(e) => setNames(e.currentTarget.value)} />
         {show.data?.map((part) => (
           <Stack key={part.title} gap="xs">
-            <Title order={3} size="h5">{part.title}</Title>
+            <Title order={3} size="h5">{said(part.title)}</Title>
             <Code block className="pre">{part.lines.join("\n")}</Code>
           </Stack>
         ))}
-        {show.data && <Text>Upload the resulting keytab under Authentication › Kerberos, then add the directory under Authentication › Directories.</Text>}
+        {show.data && <Text>{t("Upload the resulting keytab under Authentication › Kerberos, then add the directory under Authentication › Directories.")}</Text>}
       </Stack>
     </Editor>
   );
 }
 
 const COLORS: Record<string, string> = { ok: "green", warning: "yellow", failed: "red" };
+const VERDICTS: Record<string, string> = { ok: t("ok|check"), warning: t("warning|check"), failed: t("failed|check") };
 
 function CheckUp() {
   const doctor = useMutation({ mutationFn: () => api("get", "/doctor") });
@@ -288,17 +292,17 @@ function CheckUp() {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} size="h4">Authentication diagnostics</Title>
-          <Button variant="default" loading={doctor.isPending} onClick={() => doctor.mutate()}>Run checks</Button>
+          <Title order={2} size="h4">{t("Authentication diagnostics")}</Title>
+          <Button variant="default" loading={doctor.isPending} onClick={() => doctor.mutate()}>{t("Run checks")}</Button>
         </Group>
         <ProblemAlert error={doctor.error} />
         {doctor.data && (
           <List listStyleType="none" spacing="xs">
             {doctor.data.map((finding, at) => (
               <List.Item key={at} className="wrap">
-                <Badge color={COLORS[finding.verdict]} variant="light" mr="xs">{finding.verdict}</Badge>
-                <b>{finding.check}</b> {finding.directory && `(${finding.directory})`}: {finding.detail}
-                {finding.remedy && <Text size="sm" c="dimmed">{finding.remedy}</Text>}
+                <Badge color={COLORS[finding.verdict]} variant="light" mr="xs">{VERDICTS[finding.verdict] ?? finding.verdict}</Badge>
+                <b>{said(finding.check)}</b> {finding.directory && `(${finding.directory})`}: {said(finding.detail)}
+                {finding.remedy && <Text size="sm" c="dimmed">{said(finding.remedy)}</Text>}
               </List.Item>
             ))}
           </List>

@@ -2,9 +2,11 @@ import { Alert, Button, Code, FileButton, Group, List, Paper, Stack, Text, Title
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { api, type Schemas, request } from "../../shared/api/client";
+import { t } from "../../shared/language";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { useRights, useSession } from "../../shared/session";
+import { WithElements } from "../parts/with-elements";
 
 export function KerberosPage() {
   const keytab = useQuery({ queryKey: ["keytab"], queryFn: () => api("get", "/keytab") });
@@ -16,21 +18,21 @@ export function KerberosPage() {
     onSuccess: () => queries.invalidateQueries(),
   });
   return (
-    <Page title="Kerberos" about="With a keytab, directory users sign in with their Kerberos ticket and are not asked for a password (single sign-on)."
+    <Page title={t("Kerberos")} about={t("With a keytab, directory users sign in with their Kerberos ticket and are not asked for a password (single sign-on).")}
       actions={rights.full && (
-        <FileButton onChange={(file) => file && upload.mutate(file)} inputProps={{ "aria-label": "Keytab file" }}>
-          {(props) => <Button {...props} loading={upload.isPending}>Upload a keytab</Button>}
+        <FileButton onChange={(file) => file && upload.mutate(file)} inputProps={{ "aria-label": t("Keytab file") }}>
+          {(props) => <Button {...props} loading={upload.isPending}>{t("Upload a keytab")}</Button>}
         </FileButton>
       )}>
       <ProblemAlert error={upload.error} />
-      {upload.isSuccess && <Alert color="green" variant="light" role="status" title="The keytab is in use" />}
+      {upload.isSuccess && <Alert color="green" variant="light" role="status" title={t("The keytab is in use")} />}
       <Loaded query={keytab}>
         {(found) =>
           found.entries.length === 0 ? (
-            <Empty title="There is no keytab">Kerberos tickets cannot be accepted until you upload a keytab. Users can still sign in with a password.</Empty>
+            <Empty title={t("There is no keytab")}>{t("Kerberos tickets cannot be accepted until you upload a keytab. Users can still sign in with a password.")}</Empty>
           ) : (
             <Paper withBorder p="md">
-              <Title order={2} size="h4" mb="sm">Keys in use</Title>
+              <Title order={2} size="h4" mb="sm">{t("Keys in use")}</Title>
               <List>{found.entries.map((entry) => <List.Item key={entry} className="wrap">{entry}</List.Item>)}</List>
             </Paper>
           )
@@ -38,14 +40,17 @@ export function KerberosPage() {
       </Loaded>
       <Paper withBorder p="md">
         <Stack gap="xs">
-          <Title order={2} size="h4">Creating a keytab</Title>
+          <Title order={2} size="h4">{t("Creating a keytab")}</Title>
           <Text>
-            The keytab must contain the service principals <Code>HTTP</Code>, <Code>imap</Code>, <Code>smtp</Code>, <Code>SMTPSVC</Code>, <Code>pop</Code> and <Code>ldap</Code> for
-            this node’s host name, all mapped to one dedicated account. On a domain controller, run this command for each principal (after the
-            first, add <Code>-setupn -in</Code> followed by the previous output file):
+            <WithElements text={t("The keytab must contain the service principals {principals} and {last} for this node’s host name, all mapped to one dedicated account. On a domain controller, run this command for each principal (after the first, add {options} followed by the previous output file):")}
+              elements={{
+                principals: <><Code>HTTP</Code>, <Code>imap</Code>, <Code>smtp</Code>, <Code>SMTPSVC</Code>, <Code>pop</Code></>,
+                last: <Code>ldap</Code>,
+                options: <Code>-setupn -in</Code>,
+              }} />
           </Text>
           <Group><Code block className="pre">{`ktpass -princ HTTP/${host}@REALM -mapuser DOMAIN\\posthouse-mail -crypto AES256-SHA1 -ptype KRB5_NT_PRINCIPAL -pass * -out 1.keytab`}</Code></Group>
-          <Text size="sm" c="dimmed">The keys never leave the cluster: uploaded files are encrypted, and no page or command shows them again.</Text>
+          <Text size="sm" c="dimmed">{t("The keys never leave the cluster: uploaded files are encrypted, and no page or command shows them again.")}</Text>
         </Stack>
       </Paper>
     </Page>

@@ -3,6 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
 import { api, type Schemas, sentence } from "../../shared/api/client";
+import { said, t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
 
 export type Order = Schemas["ClusterOrder"];
@@ -15,17 +16,17 @@ function Plan({ plan }: { plan: Outcome }) {
   return (
     <Stack gap="sm">
       {plan.refuses.length > 0 && (
-        <Alert color="red" variant="light" role="alert" title="This operation is not possible">
-          <List size="sm">{plan.refuses.map((text) => <List.Item key={text} className="wrap">{sentence(text)}</List.Item>)}</List>
+        <Alert color="red" variant="light" role="alert" title={t("This operation is not possible")}>
+          <List size="sm">{plan.refuses.map((text) => <List.Item key={text} className="wrap">{said(sentence(text))}</List.Item>)}</List>
         </Alert>
       )}
       {plan.steps.length > 0 && (
         <div>
-          <Text fw={600} size="sm">Planned steps</Text>
-          <List type="ordered" size="sm">{plan.steps.map((text) => <List.Item key={text} className="wrap">{sentence(text)}</List.Item>)}</List>
+          <Text fw={600} size="sm">{t("Planned steps")}</Text>
+          <List type="ordered" size="sm">{plan.steps.map((text) => <List.Item key={text} className="wrap">{said(sentence(text))}</List.Item>)}</List>
         </div>
       )}
-      {plan.warnings.map((text) => <Alert key={text} color="yellow" variant="light" className="wrap">{sentence(text)}</Alert>)}
+      {plan.warnings.map((text) => <Alert key={text} color="yellow" variant="light" className="wrap">{said(sentence(text))}</Alert>)}
     </Stack>
   );
 }
@@ -56,22 +57,22 @@ export function OrderDialog(props: {
   });
   const refused = (plan.data?.refuses.length ?? 0) > 0;
   return (
-    <Modal opened onClose={props.onClose} title={props.title} centered size="lg" closeButtonProps={{ "aria-label": "Close" }}>
+    <Modal opened onClose={props.onClose} title={props.title} centered size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
       {done.data && after ? (
         <Stack>
           {after(done.data)}
-          <Group justify="flex-end"><Button onClick={props.onClose}>Close</Button></Group>
+          <Group justify="flex-end"><Button onClick={props.onClose}>{t("Close")}</Button></Group>
         </Stack>
       ) : (
         <Stack>
           {props.children}
           <div aria-live="polite">
-            {plan.isFetching && !plan.data && <Group role="status"><Loader size="sm" /><Text>Planning the operation …</Text></Group>}
+            {plan.isFetching && !plan.data && <Group role="status"><Loader size="sm" /><Text>{t("Planning the operation …")}</Text></Group>}
             {plan.data && <Plan plan={plan.data} />}
           </div>
           <ProblemAlert error={plan.error ?? done.error} />
           <Group justify="flex-end">
-            <Button variant="default" onClick={props.onClose} data-autofocus>Cancel</Button>
+            <Button variant="default" onClick={props.onClose} data-autofocus>{t("Cancel")}</Button>
             <Button color="red" loading={done.isPending} disabled={!plan.data || plan.isFetching || refused} onClick={() => done.mutate()}>{props.action}</Button>
           </Group>
         </Stack>

@@ -18,6 +18,7 @@ import { QuickFind } from "../search/quick-find";
 import { SettingsHere } from "../settings/here";
 import { Icon } from "./icon";
 import { LanguageMenu } from "./language-menu";
+import { OutsideNetworksBanner } from "./outside-networks";
 import { ReadOnlyBanner } from "./read-only";
 
 export function Brand() {
@@ -85,6 +86,7 @@ function Frame() {
       <AppShell.Main id="main" tabIndex={-1}>
         {area && area.tabs.length > 1 && <Tabs area={area} here={here} />}
         <ReadOnlyBanner />
+        <OutsideNetworksBanner />
         <Outlet />
         <SettingsHere path={here} />
         <Footer />

@@ -3,10 +3,12 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { fieldError } from "../../../shared/parts/feedback";
 import { Editor } from "../../../shared/parts/editor";
 import { ShownOnce } from "../../../shared/parts/once";
 import { type Chosen, People } from "../../parts/people";
+import { WithElements } from "../../parts/with-elements";
 import { isComplete, LimitFields, limits, limitsInput } from "./limits";
 
 /** What the program signs on with. */
@@ -55,30 +57,32 @@ export function AddServiceAccount({ close }: { close: () => void }) {
   if (add.data) {
     return (
       <Editor title={name.trim()} opened onClose={close} keep>
-        <ShownOnce label="Password" value={add.data.password} about="Enter this password in the application. It cannot be shown again. To create a new one, open the user under Accounts › Users and select the Sign-in tab." />
-        <Text size="sm" className="wrap">The application signs in as <b>{add.data.login}</b> and specifies the owner of the mailbox as the authorization identity.</Text>
+        <ShownOnce label={t("Password")} value={add.data.password} about={t("Enter this password in the application. It cannot be shown again. To create a new one, open the user under Accounts › Users and select the Sign-in tab.")} />
+        <Text size="sm" className="wrap">
+          <WithElements text={t("The application signs in as {name} and specifies the owner of the mailbox as the authorization identity.")} elements={{ name: <b>{add.data.login}</b> }} />
+        </Text>
       </Editor>
     );
   }
   return (
-    <Editor title="Add a service account" opened onClose={close} busy={add.isPending} error={add.error} save="Add"
+    <Editor title={t("Add a service account")} opened onClose={close} busy={add.isPending} error={add.error} save={t("Add")}
       onSave={() => (ready ? add.mutate() : setTried(true))}>
       <Stack>
-        <Radio.Group label="Account" value={fresh ? "new" : "known"} onChange={(value) => setFresh(value === "new")}>
+        <Radio.Group label={t("Account")} value={fresh ? "new" : "known"} onChange={(value) => setFresh(value === "new")}>
           <Stack gap={6} mt={6}>
-            <Radio value="new" label="New account with a generated password" />
-            <Radio value="known" label="Existing user, or the members of a group" />
+            <Radio value="new" label={t("New account with a generated password")} />
+            <Radio value="known" label={t("Existing user, or the members of a group")} />
           </Stack>
         </Radio.Group>
         {fresh ? (
           <>
-            <TextInput label="Username" description="For example, migration" required value={name} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" spellCheck={false}
-              error={fieldError(add.error, "name") ?? (tried && name.trim() === "" && "A name is required")} />
-            <TextInput label="Description" value={description} onChange={(e) => setDescription(e.currentTarget.value)} error={fieldError(add.error, "description")} />
+            <TextInput label={t("Username")} description={t("For example, migration")} required value={name} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" spellCheck={false}
+              error={fieldError(add.error, "name") ?? (tried && name.trim() === "" && t("A name is required"))} />
+            <TextInput label={t("Description")} value={description} onChange={(e) => setDescription(e.currentTarget.value)} error={fieldError(add.error, "description")} />
           </>
         ) : (
-          <People title="Service account" add="Find a user or group" none="None selected" kinds={["user", "group"]} most={1} people={known} set={setKnown} readOnly={false}
-            error={tried && !who ? "Select a user or group" : undefined} />
+          <People title={t("Service account")} add={t("Find a user or group")} none={t("None selected")} kinds={["user", "group"]} most={1} people={known} set={setKnown} readOnly={false}
+            error={tried && !who ? t("Select a user or group") : undefined} />
         )}
         <LimitFields form={form} set={setForm} readOnly={false} tried={tried} error={add.error} />
       </Stack>

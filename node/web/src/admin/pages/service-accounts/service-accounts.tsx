@@ -5,6 +5,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { when } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { Listing } from "../../../shared/parts/listing";
 import { Page } from "../../../shared/parts/page";
@@ -13,6 +14,7 @@ import { useRights } from "../../../shared/session";
 import { AddServiceAccount } from "./add";
 import { ChangeServiceAccount } from "./change";
 import { Sortable } from "../../parts/sortable";
+import { WithElements } from "../../parts/with-elements";
 
 type Proxy = Schemas["ProxyView"];
 
@@ -25,32 +27,32 @@ export function ServiceAccountsPage() {
   const [opened, setOpened] = useState<{ proxy?: Proxy } | null>(null);
   const close = () => setOpened(null);
   return (
-    <Page title="Service accounts" about="A service account lets an application, such as a migration tool, archiver or gateway, open users’ mailboxes with its own credentials (impersonation). There is no master password."
-      actions={rights.full && <Button onClick={() => setOpened({})}>Add a service account</Button>}>
+    <Page title={t("Service accounts")} about={t("A service account lets an application, such as a migration tool, archiver or gateway, open users’ mailboxes with its own credentials (impersonation). There is no master password.")}
+      actions={rights.full && <Button onClick={() => setOpened({})}>{t("Add a service account")}</Button>}>
       <Loaded query={proxies}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="There are no service accounts">No account can impersonate other users.</Empty>
+            <Empty title={t("There are no service accounts")}>{t("No account can impersonate other users.")}</Empty>
           ) : (
-            <Sortable label="Service accounts" rows={found} rowKey={(one) => one.id} onOpen={(proxy) => setOpened({ proxy })}
+            <Sortable label={t("Service accounts")} rows={found} rowKey={(one) => one.id} onOpen={(proxy) => setOpened({ proxy })}
               columns={[
-                { title: "Name", cell: (one) => (one.kind === "group" ? `Members of ${one.name}` : one.name), by: true },
-                { title: "Can impersonate", cell: actsAs },
-                { title: "Services", cell: (one) => servicesLabel(one.services), by: true },
-                { title: "Allowed networks", cell: (one) => one.networks || "Any", by: true },
+                { title: t("Name"), cell: (one) => (one.kind === "group" ? t("Members of {name}", { name: one.name }) : one.name), by: true },
+                { title: t("Can impersonate"), cell: actsAs },
+                { title: t("Services"), cell: (one) => servicesLabel(one.services), by: true },
+                { title: t("Allowed networks"), cell: (one) => one.networks || t("Any|networks"), by: true },
               ]} />
           )
         }
       </Loaded>
       <Paper withBorder p="md">
         <Stack gap="xs">
-          <Title order={2} size="h4">Using a service account</Title>
+          <Title order={2} size="h4">{t("Using a service account")}</Title>
           <Text size="sm">
-            The application signs in with its own name and password, and specifies the owner of the mailbox as the <i>authorization identity</i> (authzid). Some applications
-            call this “master user” or “proxy authentication”. For example: <Code>imtest -m PLAIN -a migration -u anna -s mail.example.com</Code>
+            <WithElements text={t("The application signs in with its own name and password, and specifies the owner of the mailbox as the {term} (authzid). Some applications call this “master user” or “proxy authentication”. For example: {example}")}
+              elements={{ term: <i>{t("authorization identity")}</i>, example: <Code>imtest -m PLAIN -a migration -u anna -s mail.example.com</Code> }} />
           </Text>
           <Text size="sm" c="dimmed">
-            Only a full administrator can impersonate an administrator, and an impersonated session has no administrator rights. Disabled users cannot be impersonated.
+            {t("Only a full administrator can impersonate an administrator, and an impersonated session has no administrator rights. Disabled users cannot be impersonated.")}
           </Text>
         </Stack>
       </Paper>
@@ -61,9 +63,9 @@ export function ServiceAccountsPage() {
 }
 
 function actsAs(one: Proxy): string {
-  const domains = one.domain_names.map((name) => (name ? `all users in ${name}` : "deleted domain"));
-  const accounts = one.account_names.map((name) => name || "deleted account");
-  return [...accounts, ...domains].join(", ") || "All users";
+  const domains = one.domain_names.map((name) => (name ? t("all users in {name}", { name }) : t("deleted domain")));
+  const accounts = one.account_names.map((name) => name || t("deleted account"));
+  return [...accounts, ...domains].join(", ") || t("All users");
 }
 
 /** Every use is in the audit log before it takes effect. */
@@ -72,18 +74,20 @@ function Uses() {
   const uses = useQuery({ queryKey: ["proxies", "uses"], queryFn: () => api("get", "/audit", { query }) });
   return (
     <Stack gap="xs">
-      <Title order={2} size="h4">Recent activity</Title>
+      <Title order={2} size="h4">{t("Recent activity")}</Title>
       <Loaded query={uses}>
-        {(lines) => lines.length === 0 ? <Empty title="No user has been impersonated" /> : (
-          <Listing label="Recent activity" rows={lines} rowKey={(line) => line.sequence}
+        {(lines) => lines.length === 0 ? <Empty title={t("No user has been impersonated")} /> : (
+          <Listing label={t("Recent activity")} rows={lines} rowKey={(line) => line.sequence}
             columns={[
-              { title: "Account", cell: (line) => line.who },
-              { title: "Action", cell: (line) => line.text },
-              { title: "Time", cell: (line) => when(line.at) },
+              { title: t("Account"), cell: (line) => line.who },
+              { title: t("Action"), cell: (line) => line.text },
+              { title: t("Time"), cell: (line) => when(line.at) },
             ]} />
         )}
       </Loaded>
-      <Text size="sm" c="dimmed">The full history is in the <Anchor component={Link} to="/audit" inherit>audit log</Anchor>.</Text>
+      <Text size="sm" c="dimmed">
+        <WithElements text={t("The full history is in the {link}.")} elements={{ link: <Anchor component={Link} to="/audit" inherit>{t("audit log")}</Anchor> }} />
+      </Text>
     </Stack>
   );
 }
