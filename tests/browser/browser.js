@@ -131,7 +131,7 @@ const AREAS = {
   "Archive": ["Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],
   "Authentication": ["Directories", "Active Directory join", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Admin access", "Failed sign-ins"],
-  "System": ["Cluster", "Services", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Log", "Audit log", "Support bundle", "All settings"],
+  "System": ["Cluster", "Connections", "Services", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Log", "Audit log", "Support bundle", "All settings"],
 };
 
 /** Opens a page of the administration as people do: by the menu and a tab. */

@@ -17,6 +17,7 @@ import { CertificatePage } from "./pages/certificate";
 import { CheckPage } from "./pages/check";
 import { ClientCertificatesPage } from "./pages/client-certificates";
 import { ClusterPage } from "./pages/cluster/cluster";
+import { ConnectionsPage } from "./pages/connections/connections";
 import { ContactsPage } from "./pages/contacts";
 import { DomainsPage } from "./pages/domains";
 import { FailuresPage } from "./pages/failures";
@@ -99,6 +100,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/services", component: ServicesPage }),
   createRoute({ getParentRoute: () => shell, path: "/support", component: SupportPage }),
   createRoute({ getParentRoute: () => shell, path: "/cluster", component: ClusterPage }),
+  createRoute({ getParentRoute: () => shell, path: "/connections", component: ConnectionsPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),
   createRoute({ getParentRoute: () => shell, path: "/settings", component: SettingsPage }),
