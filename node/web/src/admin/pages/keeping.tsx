@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { when } from "../../shared/format";
+import { t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { confirmDiscard } from "../../shared/parts/form";
 import { Page } from "../../shared/parts/page";
@@ -17,9 +18,9 @@ export function KeepingPage() {
   const domains = useDomains().data ?? [];
   const [domain, setDomain] = useState("all");
   return (
-    <Page title="Retention" about="A retention policy sets how long deleted items can be recovered and when old mail is deleted. A user's policy (under Accounts › Users) overrides the domain's, which overrides the policy for all domains.">
-      <Select label="Applies to" maw={420} value={domain} allowDeselect={false} onChange={(value) => value !== domain && confirmDiscard() && setDomain(value ?? "all")}
-        data={[{ value: "all", label: "All domains" }, ...domains.map(({ id, name }) => ({ value: id, label: name }))]} />
+    <Page title={t("Retention")} about={t("A retention policy sets how long deleted items can be recovered and when old mail is deleted. A user's policy (under Accounts › Users) overrides the domain's, which overrides the policy for all domains.")}>
+      <Select label={t("Applies to")} maw={420} value={domain} allowDeselect={false} onChange={(value) => value !== domain && confirmDiscard() && setDomain(value ?? "all")}
+        data={[{ value: "all", label: t("All domains") }, ...domains.map(({ id, name }) => ({ value: id, label: name }))]} />
       <Keeping at={domain === "all" ? "" : `/domains/${domain}`} readOnly={!rights.full} />
       {rights.read && <LastRun mayRun={rights.full} />}
     </Page>
@@ -34,10 +35,10 @@ function LastRun({ mayRun }: { mayRun: boolean }) {
     <>
       <Group>
         <Text size="sm" role="status">
-          {run.at ? `Last retention run: ${when(run.at)}. Messages deleted: ${run.messages}; empty folders removed: ${run.folders}.` : "Retention policies have not run in the last 30 days."}
-          {Boolean(run.failed) && ` Mailboxes that could not be processed: ${run.failed}. See System › Log.`}
+          {run.at ? t("Last retention run: {time}. Messages deleted: {messages}; empty folders removed: {folders}.", { time: when(run.at), messages: run.messages ?? 0, folders: run.folders ?? 0 }) : t("Retention policies have not run in the last 30 days.")}
+          {Boolean(run.failed) && ` ${t("Mailboxes that could not be processed: {n}. See System › Log.", { n: run.failed ?? 0 })}`}
         </Text>
-        {mayRun && <Button variant="default" loading={begin.isPending || run.asked} onClick={() => begin.mutate()}>Run now</Button>}
+        {mayRun && <Button variant="default" loading={begin.isPending || run.asked} onClick={() => begin.mutate()}>{t("Run now")}</Button>}
       </Group>
       <ProblemAlert error={begin.error} />
     </>

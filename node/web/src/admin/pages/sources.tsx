@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
 import { DirectoryFields, type DirectoryForm, directoryInput, newDirectory } from "../parts/directory";
+import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { MappingPanel } from "../parts/mapping";
@@ -21,19 +22,19 @@ export function SourcesPage() {
   const rights = useRights();
   const [opened, setOpened] = useState<{ source?: Source } | null>(null);
   return (
-    <Page title="Directories" about="Users, groups and contacts are synchronised from Active Directory, Open Directory or LDAP. Users sign in with their directory credentials."
-      actions={rights.full && <Button onClick={() => setOpened({})}>Add a directory</Button>}>
+    <Page title={t("Directories")} about={t("Users, groups and contacts are synchronised from Active Directory, Open Directory or LDAP. Users sign in with their directory credentials.")}
+      actions={rights.full && <Button onClick={() => setOpened({})}>{t("Add a directory")}</Button>}>
       <Loaded query={sources}>
         {(found) =>
           found.length === 0 ? (
-            <Empty title="No directory is connected">You can create users manually, or add a directory to synchronise its users automatically.</Empty>
+            <Empty title={t("No directory is connected")}>{t("You can create users manually, or add a directory to synchronise its users automatically.")}</Empty>
           ) : (
-            <Sortable label="Directories" rows={found} rowKey={(source) => source.id} onOpen={(source) => setOpened({ source })}
+            <Sortable label={t("Directories")} rows={found} rowKey={(source) => source.id} onOpen={(source) => setOpened({ source })}
               columns={[
-                { title: "Name", cell: (source) => source.name, by: true },
-                { title: "Directory", cell: (source) => source.directory_domain, by: true },
-                { title: "Accounts", cell: (source) => source.accounts, by: true },
-                { title: "Status", cell: (source) => <SourceState source={source} /> },
+                { title: t("Name"), cell: (source) => source.name, by: true },
+                { title: t("Directory"), cell: (source) => source.directory_domain, by: true },
+                { title: t("Accounts"), cell: (source) => source.accounts, by: true },
+                { title: t("Status"), cell: (source) => <SourceState source={source} /> },
               ]} />
           )
         }
@@ -44,9 +45,9 @@ export function SourcesPage() {
 }
 
 function SourceState({ source }: { source: Source }) {
-  if (!source.enabled) return <Badge color="gray" variant="light">disabled</Badge>;
-  if (source.problem) return <Text size="sm" c="red" className="wrap">{source.problem}</Text>;
-  return source.read ? <Badge color="green" variant="light">up to date</Badge> : <Badge color="yellow" variant="light">initial sync</Badge>;
+  if (!source.enabled) return <Badge color="gray" variant="light">{t("disabled")}</Badge>;
+  if (source.problem) return <Text size="sm" c="red" className="wrap">{said(source.problem)}</Text>;
+  return source.read ? <Badge color="green" variant="light">{t("up to date")}</Badge> : <Badge color="yellow" variant="light">{t("initial sync")}</Badge>;
 }
 
 function form(source: Source): DirectoryForm {
@@ -107,44 +108,44 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
   const report = confirm.data ?? sync.data;
   const error = save.error ?? test.error;
   return (
-    <Editor title={before?.name ?? "Add a directory"} opened onClose={close} busy={save.isPending} error={save.error}
+    <Editor title={before?.name ?? t("Add a directory")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && (
-        <RemoveButton what={before.name} consequence="The accounts from this directory will be disabled. The accounts and their mailboxes are not deleted." onRemoved={close}
+        <RemoveButton what={before.name} consequence={t("The accounts from this directory will be disabled. The accounts and their mailboxes are not deleted.")} onRemoved={close}
           remove={() => api("delete", "/sources/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
-        {before?.problem && <Alert color="red" variant="light" title="The last synchronisation failed">{before.problem}</Alert>}
+        {before?.problem && <Alert color="red" variant="light" title={t("The last synchronisation failed")}>{said(before.problem)}</Alert>}
         <DirectoryFields form={directory} set={setDirectory} readOnly={readOnly} error={error} known={!!before}
-          passwordHelp={before?.has_password ? "Leave empty to keep the stored password." : undefined} />
-        <TextInput label="Connection name" value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)}
+          passwordHelp={before?.has_password ? t("Leave empty to keep the stored password.") : undefined} />
+        <TextInput label={t("Connection name")} value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)}
           placeholder={directory.directory_domain} error={fieldError(error, "name")} />
         {domains.length > 1 && (
-          <Select label="Mail domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} disabled={readOnly} allowDeselect={false}
+          <Select label={t("Mail domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} disabled={readOnly} allowDeselect={false}
             value={domain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setDomain} />
         )}
-        <NumberInput label="Require confirmation before disabling more than this percentage of accounts" value={threshold} onChange={setThreshold}
+        <NumberInput label={t("Require confirmation before disabling more than this percentage of accounts")} value={threshold} onChange={setThreshold}
           min={0} max={100} readOnly={readOnly} />
-        <Switch label="Enable synchronisation" checked={enabled} disabled={readOnly} onChange={(e) => setEnabled(e.currentTarget.checked)} />
+        <Switch label={t("Enable synchronisation")} checked={enabled} disabled={readOnly} onChange={(e) => setEnabled(e.currentTarget.checked)} />
         {!readOnly && (
           <Group>
-            <Button variant="default" onClick={() => test.mutate()} loading={test.isPending}>Test and preview</Button>
-            {before && <Button variant="default" onClick={() => sync.mutate()} loading={sync.isPending}>Synchronise now</Button>}
+            <Button variant="default" onClick={() => test.mutate()} loading={test.isPending}>{t("Test and preview")}</Button>
+            {before && <Button variant="default" onClick={() => sync.mutate()} loading={sync.isPending}>{t("Synchronise now")}</Button>}
           </Group>
         )}
         <ProblemAlert error={test.error ?? sync.error ?? confirm.error} />
         {report && (
-          <Alert color={report.withheld > 0 ? "yellow" : "green"} variant="light" role="status" title="The directory was synchronised">
-            {report.changed} created or updated, {report.disabled} disabled. {report.notes.join(" ")}
+          <Alert color={report.withheld > 0 ? "yellow" : "green"} variant="light" role="status" title={t("The directory was synchronised")}>
+            {t("{changed} created or updated, {disabled} disabled.", { changed: report.changed, disabled: report.disabled })} {report.notes.map((note) => said(note)).join(" ")}
             {report.withheld > 0 && (
               <Button mt="sm" color="red" variant="light" loading={confirm.isPending} onClick={() => confirm.mutate()}>
-                Disable these {report.withheld} accounts
+                {t("Disable these {n} accounts", { n: report.withheld })}
               </Button>
             )}
           </Alert>
         )}
         {test.data && <Preview preview={test.data} />}
-        {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>Mapping options</Button>}
+        {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>{t("Mapping options")}</Button>}
         {before && mapping !== undefined && <div hidden={!mapping}><MappingPanel id={before.id} readOnly={readOnly} /></div>}
       </Stack>
     </Editor>

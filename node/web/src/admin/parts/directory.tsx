@@ -1,6 +1,7 @@
 import { PasswordInput, Select, Textarea, TextInput } from "@mantine/core";
 
 import { lines } from "../../shared/format";
+import { t } from "../../shared/language";
 import { fieldError } from "../../shared/parts/feedback";
 
 export type DirectoryKind = "active_directory" | "open_directory" | "ldap";
@@ -8,7 +9,7 @@ export type DirectoryKind = "active_directory" | "open_directory" | "ldap";
 const KINDS: { value: DirectoryKind; label: string }[] = [
   { value: "active_directory", label: "Active Directory" },
   { value: "open_directory", label: "Open Directory (macOS Server)" },
-  { value: "ldap", label: "Other LDAP directory" },
+  { value: "ldap", label: t("Other LDAP directory") },
 ];
 
 /** How a directory is reached, as a form holds it. Used by the set-up and by the page of directories. */
@@ -61,22 +62,22 @@ export function DirectoryFields(props: {
   });
   return (
     <>
-      <Select label="Directory type" allowDeselect={false} disabled={readOnly || props.known} value={form.kind} data={KINDS}
+      <Select label={t("Directory type")} allowDeselect={false} disabled={readOnly || props.known} value={form.kind} data={KINDS}
         onChange={(kind) => set({ ...form, kind: (kind ?? "active_directory") as DirectoryKind })} />
-      <TextInput label={ldap ? "Directory domain" : "Active Directory domain"} description="The DNS name, such as ad.example.com" required autoCapitalize="none" spellCheck={false}
+      <TextInput label={ldap ? t("Directory domain") : t("Active Directory domain")} description={t("The DNS name, such as ad.example.com")} required autoCapitalize="none" spellCheck={false}
         {...text("directory_domain")} />
-      <TextInput label="Bind account" description={ldap ? "The distinguished name of an account with read access" : "An account with read access, such as reader@ad.example.com"} required
+      <TextInput label={t("Bind account")} description={ldap ? t("The distinguished name of an account with read access") : t("An account with read access, such as reader@ad.example.com")} required
         autoCapitalize="none" spellCheck={false} autoComplete="off" {...text("bind_name")} />
-      <PasswordInput label="Bind password" description={props.passwordHelp} autoComplete="new-password" {...text("bind_password")} />
-      <Textarea label="Domain controllers" description="One per line. Leave empty to discover them through DNS." autosize minRows={1} autoCapitalize="none"
+      <PasswordInput label={t("Bind password")} description={props.passwordHelp} autoComplete="new-password" {...text("bind_password")} />
+      <Textarea label={t("Domain controllers")} description={t("One per line. Leave empty to discover them through DNS.")} autosize minRows={1} autoCapitalize="none"
         spellCheck={false} {...text("controllers")} />
-      <Select label="Connection security" allowDeselect={false} disabled={readOnly} value={form.tls}
-        data={[{ value: "ldaps", label: "LDAPS (port 636)" }, { value: "start_tls", label: "StartTLS (port 389)" }]}
+      <Select label={t("Connection security")} allowDeselect={false} disabled={readOnly} value={form.tls}
+        data={[{ value: "ldaps", label: t("LDAPS (port 636)") }, { value: "start_tls", label: t("StartTLS (port 389)") }]}
         onChange={(tls) => set({ ...form, tls: (tls ?? "ldaps") as DirectoryForm["tls"] })} />
-      <Textarea label="CA certificate" description="The CA that issued the domain controllers’ certificates, in PEM format. Leave empty to use the system’s trusted CAs."
+      <Textarea label={t("CA certificate")} description={t("The CA that issued the domain controllers’ certificates, in PEM format. Leave empty to use the system’s trusted CAs.")}
         autosize minRows={2} maxRows={8} spellCheck={false} {...text("ca")} />
-      <TextInput label="Search base" description="For example, OU=Staff,DC=ad,DC=example,DC=com. Leave empty to search the whole directory." {...text("base")} />
-      <TextInput label="User filter" description="An LDAP filter. Leave empty to include all users." spellCheck={false} {...text("user_filter")} />
+      <TextInput label={t("Search base")} description={t("For example, OU=Staff,DC=ad,DC=example,DC=com. Leave empty to search the whole directory.")} {...text("base")} />
+      <TextInput label={t("User filter")} description={t("An LDAP filter. Leave empty to include all users.")} spellCheck={false} {...text("user_filter")} />
     </>
   );
 }

@@ -2,6 +2,7 @@ import { Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
+import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { ProblemAlert } from "../../shared/parts/feedback";
 
@@ -21,7 +22,7 @@ export function useFound<T>(
   if (data === undefined && query.isFetchedAfterMount && query.isSuccess) setData(query.data);
   const waiting = (
     <Editor title={title} opened onClose={close}>
-      {query.error ? <ProblemAlert error={query.error} /> : <Text role="status">Loading …</Text>}
+      {query.error ? <ProblemAlert error={query.error} /> : <Text role="status">{t("Loading …")}</Text>}
     </Editor>
   );
   return { data, waiting };

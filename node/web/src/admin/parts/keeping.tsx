@@ -3,6 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useRef } from "react";
 
 import { request, type Schemas } from "../../shared/api/client";
+import { locale, plural, t } from "../../shared/language";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSaveBlocker, useSection, useUnsavedWarning } from "../../shared/parts/form";
 import { Listing } from "../../shared/parts/listing";
@@ -13,10 +14,9 @@ type Days = number | string;
 /** For all, for a domain, or for a user. */
 export type KeepingAt = "" | `/domains/${string}` | `/users/${string}`;
 
-const SPECIAL = [["trash", "Trash"], ["junk", "Junk"], ["sent", "Sent"], ["all", "All other folders"]] as const;
+const SPECIAL = [["trash", t("Trash")], ["junk", t("Junk")], ["sent", t("Sent")], ["all", t("All other folders")]] as const;
 
-const count = (n: number, one: string, other: string) => `${n.toLocaleString()} ${n === 1 ? one : other}`;
-const inWords = (days?: number | null) => (days ? count(days, "day", "days") : "never");
+const inWords = (days?: number | null) => (days ? plural(days, "{n} day", "{n} days") : t("never"));
 
 /** How long deleted items stay and what is cleaned out by age. Nothing is saved before it is shown what would go. */
 export function Keeping({ at, readOnly }: { at: KeepingAt; readOnly: boolean }) {
@@ -44,7 +44,7 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
     },
   });
   const incomplete = folders.some(([, value]) => value === "");
-  useSaveBlocker(incomplete && "Enter the number of days for each folder on the Retention tab, or remove the folder.");
+  useSaveBlocker(incomplete && t("Enter the number of days for each folder on the Retention tab, or remove the folder."));
   const saved = save.isSuccess && JSON.stringify(save.variables) === JSON.stringify(rules);
   const changed = (daysChanged || foldersChanged) && !saved;
   const inDialog = useSection(changed, async () => {
@@ -63,14 +63,13 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
   return (
     <Stack>
       {!at.startsWith("/users") && (
-        <NumberInput label="Keep recoverable items for (days)" maw={420} placeholder={String(inherited.bin)} {...field("bin")}
-          description="The maximum is 365. With 0, deleted items cannot be recovered." />
+        <NumberInput label={t("Keep recoverable items for (days)")} maw={420} placeholder={String(inherited.bin)} {...field("bin")}
+          description={t("The maximum is 365. With 0, deleted items cannot be recovered.")} />
       )}
       <div>
-        <Title order={2} size="h5">Automatic deletion</Title>
+        <Title order={2} size="h5">{t("Automatic deletion")}</Title>
         <Text size="sm" c="dimmed" maw={640}>
-          Messages are deleted this many days after they arrived in the folder. Subfolders inherit the value of their parent.
-          0 means never. An empty field uses the inherited value, shown in grey.
+          {t("Messages are deleted this many days after they arrived in the folder. Subfolders inherit the value of their parent. 0 means never. An empty field uses the inherited value, shown in grey.")}
         </Text>
       </div>
       <SimpleGrid cols={{ base: 2, sm: 4 }} maw={640}>
@@ -78,25 +77,25 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
           <NumberInput key={key} label={label} placeholder={inWords(inherited[key] ?? (days.all === "" ? inherited.all : Number(days.all)))} {...field(key)} />
         ))}
       </SimpleGrid>
-      {above.length > 0 && <Text size="sm">Inherited folder rules: {above.map(([name, value]) => `${name}: ${inWords(value)}`).join(", ")}.</Text>}
+      {above.length > 0 && <Text size="sm">{t("Inherited folder rules: {rules}.", { rules: above.map(([name, value]) => `${name}: ${inWords(value)}`).join(", ") })}</Text>}
       {folders.map(([name, value], index) => (
         <Group key={index} align="flex-end" wrap="nowrap" maw={640}>
-          <TextInput label="Folder" placeholder="Lists/News" flex={3} value={name} readOnly={readOnly} onChange={(e) => setFolder(index, [e.currentTarget.value, value])} />
-          <NumberInput label="Days" flex={1} value={value} readOnly={readOnly} min={0} allowDecimal={false} allowNegative={false} hideControls
-            error={value === "" && "Enter 0 for never"} onChange={(next) => setFolder(index, [name, next])} />
-          {!readOnly && <CloseButton mb={4} aria-label={`Remove the rule for ${name || "this folder"}`} onClick={() => setFolders(folders.filter((_, place) => place !== index))} />}
+          <TextInput label={t("Folder")} placeholder="Lists/News" flex={3} value={name} readOnly={readOnly} onChange={(e) => setFolder(index, [e.currentTarget.value, value])} />
+          <NumberInput label={t("Days")} flex={1} value={value} readOnly={readOnly} min={0} allowDecimal={false} allowNegative={false} hideControls
+            error={value === "" && t("Enter 0 for never")} onChange={(next) => setFolder(index, [name, next])} />
+          {!readOnly && <CloseButton mb={4} aria-label={name ? t("Remove the rule for {name}", { name }) : t("Remove the rule for this folder")} onClick={() => setFolders(folders.filter((_, place) => place !== index))} />}
         </Group>
       ))}
       {!readOnly && (
         <Group>
-          <Button variant="default" onClick={() => setFolders([...folders, ["", 90]])}>Add a folder</Button>
-          {!inDialog && <Button loading={trial.isPending} disabled={incomplete} onClick={() => { save.reset(); trial.mutate(rules); }}>Preview and save</Button>}
+          <Button variant="default" onClick={() => setFolders([...folders, ["", 90]])}>{t("Add a folder")}</Button>
+          {!inDialog && <Button loading={trial.isPending} disabled={incomplete} onClick={() => { save.reset(); trial.mutate(rules); }}>{t("Preview and save")}</Button>}
         </Group>
       )}
       {!inDialog && <ProblemAlert error={trial.error} />}
-      {saved && <Alert color="green" role="status">The retention policy has been saved.</Alert>}
+      {saved && <Alert color="green" role="status">{t("The retention policy has been saved.")}</Alert>}
       {trial.data?.preview && (
-        <Confirm opened title="Save this retention policy?" action="Save policy" busy={save.isPending} error={save.error}
+        <Confirm opened title={t("Save this retention policy?")} action={t("Save policy")} busy={save.isPending} error={save.error}
           onConfirm={() => save.mutate(trial.variables)} onClose={() => { trial.reset(); onAnswer.current?.(false); }}>
           <Preview preview={trial.data.preview} bin={bin} isShorter={Boolean(bin && bin < (set.bin ?? inherited.bin ?? 0))} />
         </Confirm>
@@ -106,21 +105,22 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
 }
 
 function Preview({ preview, bin, isShorter }: { preview: Schemas["CleanOutPreview"]; bin?: number | null; isShorter: boolean }) {
+  const mailboxes = plural(preview.mailboxes, "{n} mailbox", "{n} mailboxes");
   return (
     <Stack gap="xs">
       <Text>
-        {preview.messages === 0 ? "No messages would be deleted now."
-          : `${count(preview.messages, "message", "messages")} in ${count(preview.mailboxes, "mailbox", "mailboxes")} would be deleted within the next few hours.`}
-        {" "}{bin ? `Deleted items can be recovered for ${inWords(bin)}.` : "Deleted items cannot be recovered, and all existing recoverable items will be purged."}
-        {isShorter && " Older recoverable items will be purged."}
+        {preview.messages === 0 ? t("No messages would be deleted now.")
+          : plural(preview.messages, "{n} message in {mailboxes} would be deleted within the next few hours.", "{n} messages in {mailboxes} would be deleted within the next few hours.", { mailboxes })}
+        {" "}{bin ? plural(bin, "Deleted items can be recovered for {n} day.", "Deleted items can be recovered for {n} days.") : t("Deleted items cannot be recovered, and all existing recoverable items will be purged.")}
+        {isShorter && ` ${t("Older recoverable items will be purged.")}`}
       </Text>
-      {preview.held > 0 && <Text>A legal hold protects {count(preview.held, "other message", "other messages")}.</Text>}
-      {preview.not_seen > 0 && <Text c="red">{count(preview.not_seen, "mailbox", "mailboxes")} could not be scanned, so more messages may be deleted.</Text>}
+      {preview.held > 0 && <Text>{plural(preview.held, "A legal hold protects {n} other message.", "A legal hold protects {n} other messages.")}</Text>}
+      {preview.not_seen > 0 && <Text c="red">{plural(preview.not_seen, "{n} mailbox could not be scanned, so more messages may be deleted.", "{n} mailboxes could not be scanned, so more messages may be deleted.")}</Text>}
       {preview.folders.length > 0 && (
-        <Listing label="Most affected folders" rows={preview.folders} rowKey={(line) => `${line.user}/${line.folder}`}
+        <Listing label={t("Most affected folders")} rows={preview.folders} rowKey={(line) => `${line.user}/${line.folder}`}
           columns={[
-            { title: "Messages", cell: (line) => line.messages.toLocaleString() },
-            { title: "Folder", cell: (line) => `${line.user}: ${line.folder}` },
+            { title: t("Messages"), cell: (line) => line.messages.toLocaleString(locale) },
+            { title: t("Folder"), cell: (line) => `${line.user}: ${line.folder}` },
           ]} />
       )}
     </Stack>

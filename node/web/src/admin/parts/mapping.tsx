@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
+import { said, t } from "../../shared/language";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSection } from "../../shared/parts/form";
 
@@ -11,10 +12,10 @@ type View = Schemas["MappingView"];
 type Mapping = Schemas["MappingInput"];
 
 const CHANGES = [
-  { value: "auto", label: "Automatic (depends on the directory type)" },
+  { value: "auto", label: t("Automatic (depends on the directory type)") },
   { value: "ldap", label: "LDAP" },
   { value: "kerberos", label: "Kerberos (kpasswd)" },
-  { value: "never", label: "Disabled" },
+  { value: "never", label: t("Disabled") },
 ];
 
 /** How a source is mapped: attributes by field, filters, branches, and who is chosen; tried on a real entry before it is applied. */
@@ -66,33 +67,33 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
   const found = look.data;
   return (
     <Stack>
-      {view.problem && <Alert color="red" variant="light">{view.problem}</Alert>}
-      <Select label="Entries to map" allowDeselect={false} disabled={readOnly} value={mode} onChange={(value) => setMode(value === "chosen" ? "chosen" : "all")}
-        data={[{ value: "all", label: "All entries" }, { value: "chosen", label: `Selected entries (${(view.mapping.chosen ?? []).length})` }]} />
-      <Select label="Password change method" description="Used when users change their password in their account settings, or at sign-in after it has expired" allowDeselect={false} disabled={readOnly} value={change}
+      {view.problem && <Alert color="red" variant="light">{said(view.problem)}</Alert>}
+      <Select label={t("Entries to map")} allowDeselect={false} disabled={readOnly} value={mode} onChange={(value) => setMode(value === "chosen" ? "chosen" : "all")}
+        data={[{ value: "all", label: t("All entries") }, { value: "chosen", label: t("Selected entries ({n})", { n: (view.mapping.chosen ?? []).length }) }]} />
+      <Select label={t("Password change method")} description={t("Used when users change their password in their account settings, or at sign-in after it has expired")} allowDeselect={false} disabled={readOnly} value={change}
         onChange={(value) => setChange((value ?? "auto") as typeof change)} data={CHANGES} />
-      <NumberInput label="Password cache lifetime (hours)" description="How long a user’s last valid password is accepted while the directory is unreachable. 0 disables the cache. Leave empty to use the global setting."
+      <NumberInput label={t("Password cache lifetime (hours)")} description={t("How long a user’s last valid password is accepted while the directory is unreachable. 0 disables the cache. Leave empty to use the global setting.")}
         min={0} max={8760} allowDecimal={false} readOnly={readOnly} value={hours} onChange={setHours} />
       {view.classes.length > 0 && (
         <>
-          <Textarea label="Search bases" description="One distinguished name per line. Leave empty to use the search base above." autosize minRows={1} spellCheck={false}
+          <Textarea label={t("Search bases")} description={t("One distinguished name per line. Leave empty to use the search base above.")} autosize minRows={1} spellCheck={false}
             readOnly={readOnly} value={bases} onChange={(e) => setBases(e.currentTarget.value)} />
-          <TextInput label="Kerberos realm" description="Leave empty to use the directory domain in upper case." readOnly={readOnly} value={realm}
+          <TextInput label={t("Kerberos realm")} description={t("Leave empty to use the directory domain in upper case.")} readOnly={readOnly} value={realm}
             onChange={(e) => setRealm(e.currentTarget.value)} />
         </>
       )}
       {view.classes.map((row) => (
-        <Textarea key={row.name} label={`Filter for ${row.name}`} description="If the filter is empty, no entries of this type are mapped." autosize minRows={1} spellCheck={false} readOnly={readOnly}
+        <Textarea key={row.name} label={t("Filter for {type}", { type: row.name })} description={t("If the filter is empty, no entries of this type are mapped.")} autosize minRows={1} spellCheck={false} readOnly={readOnly}
           value={filters[row.name] ?? ""} onChange={(e) => setFilters({ ...filters, [row.name]: e.currentTarget.value })} />
       ))}
       {view.fields.map((field) => (
-        <TextInput key={field.name} label={field.name.replaceAll("_", " ")} description={field.description} spellCheck={false} readOnly={readOnly}
+        <TextInput key={field.name} label={field.name.replaceAll("_", " ")} description={said(field.description)} spellCheck={false} readOnly={readOnly}
           placeholder={field.defaults.join(", ")} value={attributes[field.name] ?? ""}
           onChange={(e) => setAttributes({ ...attributes, [field.name]: e.currentTarget.value })} />
       ))}
       {!readOnly && (
         <>
-          <TextInput label="Directory entry to preview or select" description="A username, email address, name or distinguished name" spellCheck={false} autoCapitalize="none"
+          <TextInput label={t("Directory entry to preview or select")} description={t("A username, email address, name or distinguished name")} spellCheck={false} autoCapitalize="none"
             value={entry} onChange={(e) => setEntry(e.currentTarget.value)}
             onKeyDown={(e) => {
               if (e.key !== "Enter" || !entry.trim()) return;
@@ -100,9 +101,9 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
               look.mutate();
             }} />
           <Group>
-            <Button variant="default" disabled={!entry.trim()} loading={look.isPending} onClick={() => look.mutate()}>Preview entry</Button>
-            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(false)}>Add to selection</Button>
-            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(true)}>Remove from selection</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={look.isPending} onClick={() => look.mutate()}>{t("Preview entry")}</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(false)}>{t("Add to selection")}</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(true)}>{t("Remove from selection")}</Button>
           </Group>
         </>
       )}
@@ -119,11 +120,14 @@ function Entry({ found }: { found: Schemas["SourceEntryPreview"] }) {
       <Text size="sm" className="wrap">{found.dn}</Text>
       {account && (
         <Text size="sm">
-          {account.kind} {account.name}, displayed as “{account.display_name}” {account.mail && `with the address ${account.mail}`} {account.state}
+          {account.mail
+            ? t("{kind} {name}, displayed as “{displayName}” with the address {address}", { kind: said(account.kind), name: account.name, displayName: account.display_name, address: account.mail })
+            : t("{kind} {name}, displayed as “{displayName}”", { kind: said(account.kind), name: account.name, displayName: account.display_name })}
+          {" "}{said(account.state)}
         </Text>
       )}
-      {found.warnings.map((warning) => <Alert key={warning} color="yellow" variant="light">{warning}</Alert>)}
-      <Table aria-label="Mapped fields">
+      {found.warnings.map((warning) => <Alert key={warning} color="yellow" variant="light">{said(warning)}</Alert>)}
+      <Table aria-label={t("Mapped fields")}>
         <Table.Tbody>
           {found.fields.filter((field) => field.values.length > 0).map((field) => (
             <Table.Tr key={field.field}>

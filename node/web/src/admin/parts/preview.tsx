@@ -1,5 +1,6 @@
 import { Alert, List, Stack, Text } from "@mantine/core";
 
+import { said, t } from "../../shared/language";
 import { Listing } from "../../shared/parts/listing";
 
 interface Entry {
@@ -17,28 +18,28 @@ export function Preview(props: {
   const { preview } = props;
   return (
     <Stack>
-      <Alert color="green" variant="light" role="status" title={`Connected to ${preview.controller}. Nothing was changed.`}>
-        {preview.users} users, {preview.groups} groups and {preview.contacts} contacts would be mapped.
+      <Alert color="green" variant="light" role="status" title={t("Connected to {server}. Nothing was changed.", { server: preview.controller })}>
+        {t("{users} users, {groups} groups and {contacts} contacts would be mapped.", { users: preview.users, groups: preview.groups, contacts: preview.contacts })}
       </Alert>
       {preview.understood.length > 0 && (
-        <Alert variant="light" title="Recognised mail attributes">
-          <List>{preview.understood.map((one) => <List.Item key={one.what}>{one.count} {one.what}</List.Item>)}</List>
+        <Alert variant="light" title={t("Recognised mail attributes")}>
+          <List>{preview.understood.map((one) => <List.Item key={one.what}>{one.count} {said(one.what)}</List.Item>)}</List>
         </Alert>
       )}
       {preview.warnings.length > 0 && (
-        <Alert color="yellow" variant="light" title="Warnings">
-          <List>{preview.warnings.map((warning) => <List.Item key={warning}>{warning}</List.Item>)}</List>
+        <Alert color="yellow" variant="light" title={t("Warnings")}>
+          <List>{preview.warnings.map((warning) => <List.Item key={warning}>{said(warning)}</List.Item>)}</List>
         </Alert>
       )}
       {preview.sample.length > 0 && (
         <>
-          <Text size="sm" c="dimmed">The first {preview.sample.length} entries:</Text>
-          <Listing label="Entries to map" rows={preview.sample} rowKey={(entry) => `${entry.kind}-${entry.name}`}
+          <Text size="sm" c="dimmed">{t("The first {n} entries:", { n: preview.sample.length })}</Text>
+          <Listing label={t("Entries to map")} rows={preview.sample} rowKey={(entry) => `${entry.kind}-${entry.name}`}
             columns={[
-              { title: "Name", cell: (entry) => entry.display_name || entry.name },
-              { title: "Type", cell: (entry) => entry.kind },
-              { title: "Address", cell: (entry) => entry.mail || "—" },
-              { title: "Status", cell: (entry) => entry.state || "enabled" },
+              { title: t("Name"), cell: (entry) => entry.display_name || entry.name },
+              { title: t("Type"), cell: (entry) => said(entry.kind) },
+              { title: t("Address"), cell: (entry) => entry.mail || "—" },
+              { title: t("Status"), cell: (entry) => said(entry.state) || t("enabled") },
             ]} />
         </>
       )}

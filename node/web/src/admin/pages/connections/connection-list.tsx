@@ -23,7 +23,7 @@ export interface ConnectionFilter {
 
 const REFRESH_INTERVAL_MS = 10_000;
 
-const USER_COLUMN: Column = { title: t("User"), cell: (row) => row.user_name ?? t("Not authenticated"), by: true };
+const USER_COLUMN: Column = { title: t("User|account"), cell: (row) => row.user_name ?? t("Not authenticated"), by: true };
 
 const COLUMNS: Column[] = [
   { title: t("Protocol"), cell: (row) => <Protocol connection={row} />, by: (row) => protocolName(row) },
@@ -48,7 +48,7 @@ export function ConnectionList({ filter, empty }: { filter: ConnectionFilter; em
     setOutcome(undefined);
     setSelected(connection);
   };
-  const action: Column = { title: t("Action"), cell: (row) => <DisconnectButton connection={row} onClick={() => select(row)} /> };
+  const action: Column = { title: t("Action|column"), cell: (row) => <DisconnectButton connection={row} onClick={() => select(row)} /> };
   const columns = [...(filter.user ? [] : [USER_COLUMN]), ...COLUMNS, ...(rights.changeAccounts ? [action] : [])];
   return (
     <>

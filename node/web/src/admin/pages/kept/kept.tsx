@@ -5,6 +5,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
+import { said, t } from "../../../shared/language";
 import { Bin } from "../../../shared/parts/bin/bin";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
@@ -36,18 +37,18 @@ export function KeptPage() {
     refetchInterval: (now) => (now.state.data?.items.some((one) => one.successor) ? 1000 : false),
   });
   return (
-    <Page title="Retained mailboxes" about="These are the mailboxes of deleted users. They receive no mail, are included in backups, and are retained until you transfer or delete them.">
-      <TextInput type="search" aria-label="Search" placeholder="Search" maw={420} value={search} onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
+    <Page title={t("Retained mailboxes")} about={t("These are the mailboxes of deleted users. They receive no mail, are included in backups, and are retained until you transfer or delete them.")}>
+      <TextInput type="search" aria-label={t("Search")} placeholder={t("Search")} maw={420} value={search} onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
       <Loaded query={list}>
-        {({ items, total }) => total === 0 ? <Empty title={words ? "Nothing matches" : "There are no retained mailboxes"} /> : (
+        {({ items, total }) => total === 0 ? <Empty title={words ? t("Nothing matches") : t("There are no retained mailboxes")} /> : (
           <>
-            <Listing label="Retained mailboxes" rows={items} rowKey={(one) => one.id} onOpen={rights.changeAccounts ? setOpened : undefined}
+            <Listing label={t("Retained mailboxes")} rows={items} rowKey={(one) => one.id} onOpen={rights.changeAccounts ? setOpened : undefined}
               columns={[
-                { title: "Mailbox", cell: (one) => one.mail },
-                { title: "Name", cell: (one) => (one.removed ? one.display_name || "—" : "unknown (the address is inferred)") },
-                { title: "User deleted", cell: (one) => (one.removed ? when(one.removed) : "—") },
-                { title: "Size", cell: (one) => (one.messages == null ? "store not responding" : `${bytes(one.bytes)}, ${one.messages.toLocaleString()} items`) },
-                { title: "Status", cell: (one) => <State kept={one} /> },
+                { title: t("Mailbox"), cell: (one) => one.mail },
+                { title: t("Name"), cell: (one) => (one.removed ? one.display_name || "—" : t("unknown (the address is inferred)")) },
+                { title: t("User deleted"), cell: (one) => (one.removed ? when(one.removed) : "—") },
+                { title: t("Size"), cell: (one) => (one.messages == null ? t("store not responding") : t("{size}, {n} items", { size: bytes(one.bytes), n: one.messages })) },
+                { title: t("Status"), cell: (one) => <State kept={one} /> },
               ]} />
             <Pages total={total} size={SIZE} page={page} onPage={setPage} />
           </>
@@ -59,8 +60,8 @@ export function KeptPage() {
 }
 
 function State({ kept: { successor, held } }: { kept: Kept }) {
-  if (successor) return <Text size="sm" c={successor.problem ? "red" : undefined}>being transferred to {successor.name}{successor.problem && `; stalled: ${successor.problem}`}</Text>;
-  return <Badge color="gray" variant="light">{held ? "on legal hold" : "retained"}</Badge>;
+  if (successor) return <Text size="sm" c={successor.problem ? "red" : undefined}>{successor.problem ? t("being transferred to {name}; stalled: {problem}", { name: successor.name, problem: said(successor.problem) }) : t("being transferred to {name}", { name: successor.name })}</Text>;
+  return <Badge color="gray" variant="light">{held ? t("on legal hold") : t("retained")}</Badge>;
 }
 
 function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
@@ -69,24 +70,24 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
   return (
     <Editor title={kept.mail} opened onClose={close} keep
       extra={!kept.held && (
-        <RemoveButton label="Delete mailbox" what={kept.mail} onRemoved={close} remove={() => api("delete", "/kept-mailboxes/{id}", { at: { id: kept.id } })}
-          consequence="All mail, calendars and contacts in this mailbox will be permanently deleted. Copies remain only in backups and the archive." />
+        <RemoveButton label={t("Delete mailbox")} what={kept.mail} onRemoved={close} remove={() => api("delete", "/kept-mailboxes/{id}", { at: { id: kept.id } })}
+          consequence={t("All mail, calendars and contacts in this mailbox will be permanently deleted. Copies remain only in backups and the archive.")} />
       )}>
-      {kept.held && <Alert color="blue" role="note">This mailbox is on legal hold. It cannot be deleted or transferred until the hold is released.</Alert>}
+      {kept.held && <Alert color="blue" role="note">{t("This mailbox is on legal hold. It cannot be deleted or transferred until the hold is released.")}</Alert>}
       <Tabs value={tab} onChange={setTab} keepMounted={false}>
         <Tabs.List>
-          <Tabs.Tab value="give">Transfer</Tabs.Tab>
-          <Tabs.Tab value="revive">Restore user</Tabs.Tab>
-          <Tabs.Tab value="read">View messages</Tabs.Tab>
-          <Tabs.Tab value="bin">Recoverable items</Tabs.Tab>
-          <Tabs.Tab value="export">Export</Tabs.Tab>
+          <Tabs.Tab value="give">{t("Transfer")}</Tabs.Tab>
+          <Tabs.Tab value="revive">{t("Restore user")}</Tabs.Tab>
+          <Tabs.Tab value="read">{t("View messages")}</Tabs.Tab>
+          <Tabs.Tab value="bin">{t("Recoverable items")}</Tabs.Tab>
+          <Tabs.Tab value="export">{t("Export")}</Tabs.Tab>
         </Tabs.List>
         <Tabs.Panel value="give" pt="md" keepMounted><Give kept={kept} done={close} /></Tabs.Panel>
         <Tabs.Panel value="revive" pt="md" keepMounted><Revive kept={kept} done={close} /></Tabs.Panel>
         <Tabs.Panel value="read" pt="md"><Reader id={kept.id} /></Tabs.Panel>
         <Tabs.Panel value="bin" pt="md"><Bin home={`/users/${kept.id}`} /></Tabs.Panel>
         <Tabs.Panel value="export" pt="md">
-          <MoveOut of={`/mailboxes/${kept.id}`} title="Export" text="Download the mail, calendars and contacts as one ZIP file. The export is recorded in the audit log." />
+          <MoveOut of={`/mailboxes/${kept.id}`} title={t("Export")} text={t("Download the mail, calendars and contacts as one ZIP file. The export is recorded in the audit log.")} />
         </Tabs.Panel>
       </Tabs>
     </Editor>
@@ -98,9 +99,9 @@ function Give({ kept, done }: { kept: Kept; done: () => void }) {
   const give = useChange((mail_to: string) => api("post", "/kept-mailboxes/{id}/give", { at: { id: kept.id }, body: { mail_to } }), done);
   return (
     <Stack>
-      <Text size="sm">The mailbox becomes a folder with subfolders in the selected user’s mailbox. Its calendars and address books are added to that user’s own.</Text>
-      <People title="Selected user" add="Transfer to" none="No user selected" kinds={["user"]} most={1} people={heir} set={setHeir} readOnly={false} />
-      <Group><Button disabled={heir.length === 0 || kept.held} loading={give.isPending} onClick={() => give.mutate(heir[0].id)}>Transfer mailbox</Button></Group>
+      <Text size="sm">{t("The mailbox becomes a folder with subfolders in the selected user’s mailbox. Its calendars and address books are added to that user’s own.")}</Text>
+      <People title={t("Selected user")} add={t("Transfer to")} none={t("No user selected")} kinds={["user"]} most={1} people={heir} set={setHeir} readOnly={false} />
+      <Group><Button disabled={heir.length === 0 || kept.held} loading={give.isPending} onClick={() => give.mutate(heir[0].id)}>{t("Transfer mailbox")}</Button></Group>
       <ProblemAlert error={give.error} />
     </Stack>
   );
@@ -112,10 +113,10 @@ function Revive({ kept, done }: { kept: Kept; done: () => void }) {
   const make = useChange(() => api("post", "/kept-mailboxes/{id}/user", { at: { id: kept.id }, body: { ...accountInput(account), password: password || null } }), done);
   return (
     <Stack>
-      <Text size="sm">This creates a local user with the existing mailbox. Group memberships, rights, rules and additional addresses are not restored.</Text>
-      <AccountFields form={account} set={setAccount} error={make.error} readOnly={false} nameLabel="Username" />
+      <Text size="sm">{t("This creates a local user with the existing mailbox. Group memberships, rights, rules and additional addresses are not restored.")}</Text>
+      <AccountFields form={account} set={setAccount} error={make.error} readOnly={false} nameLabel={t("Username")} />
       <NewPassword password={password} set={setPassword} name={account.name} error={make.error} />
-      <Group><Button loading={make.isPending} onClick={() => make.mutate()}>Restore user</Button></Group>
+      <Group><Button loading={make.isPending} onClick={() => make.mutate()}>{t("Restore user")}</Button></Group>
       <ProblemAlert error={make.error} />
     </Stack>
   );

@@ -5,8 +5,10 @@ import { useState } from "react";
 
 import { api } from "../../../shared/api/client";
 import { when } from "../../../shared/format";
+import { t } from "../../../shared/language";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
+import { Sentence } from "../../parts/sentence";
 
 /** As many as the server tells at once. */
 const SIZE = 50;
@@ -23,7 +25,7 @@ export function Reader({ id }: { id: string }) {
         const folder = chosen ?? String(all[0]?.id);
         return (
           <>
-            <Select label="Folder" description="Everything that you open here is recorded in the audit log." value={folder} onChange={setChosen} allowDeselect={false} searchable
+            <Select label={t("Folder")} description={t("Everything that you open here is recorded in the audit log.")} value={folder} onChange={setChosen} allowDeselect={false} searchable
               data={all.map((one) => ({ value: String(one.id), label: `${one.name} (${one.messages})` }))} />
             <Messages key={folder} id={id} folder={folder} />
           </>
@@ -45,15 +47,15 @@ function Messages({ id, folder }: { id: string; folder: string }) {
   if (uid) return <Letter at={{ id, folder, uid }} back={() => setUid(undefined)} />;
   return (
     <>
-      <TextInput type="search" label="Subject, sender or recipient" value={search} onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
+      <TextInput type="search" label={t("Subject, sender or recipient")} value={search} onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
       <Loaded query={lines}>
-        {({ items, total }) => total === 0 ? <Empty title="No messages" /> : (
+        {({ items, total }) => total === 0 ? <Empty title={t("No messages")} /> : (
           <>
-            <Listing label="Messages" rows={items} rowKey={(line) => line.uid} onOpen={(line) => setUid(line.uid)}
+            <Listing label={t("Messages")} rows={items} rowKey={(line) => line.uid} onOpen={(line) => setUid(line.uid)}
               columns={[
-                { title: "Subject", cell: (line) => <bdi>{line.subject || "(no subject)"}</bdi> },
-                { title: "From", cell: (line) => <bdi>{line.from}</bdi> },
-                { title: "Received", cell: (line) => when(line.received) },
+                { title: t("Subject"), cell: (line) => <bdi>{line.subject || t("(no subject)")}</bdi> },
+                { title: t("From"), cell: (line) => <bdi>{line.from}</bdi> },
+                { title: t("Received"), cell: (line) => when(line.received) },
               ]} />
             <Pages total={total} size={SIZE} page={page} onPage={setPage} />
           </>
@@ -68,15 +70,15 @@ function Letter({ at, back }: { at: { id: string; folder: string; uid: number };
   return (
     <Stack>
       <Group>
-        <Button variant="default" onClick={back} autoFocus>Back to the list</Button>
-        <Button component="a" variant="default" download href={`/api/v1/kept-mailboxes/${at.id}/folders/${at.folder}/${at.uid}/file`}>Download message</Button>
+        <Button variant="default" onClick={back} autoFocus>{t("Back to the list")}</Button>
+        <Button component="a" variant="default" download href={`/api/v1/kept-mailboxes/${at.id}/folders/${at.folder}/${at.uid}/file`}>{t("Download message")}</Button>
       </Group>
       <Loaded query={letter}>
         {({ subject, from, to, received, attachments, text }) => (
           <Paper withBorder p="md" className="wrap">
-            <Title order={3} size="h5"><bdi>{subject || "(no subject)"}</bdi></Title>
-            <Text size="sm" c="dimmed">From <bdi>{from}</bdi> to <bdi>{to}</bdi>, {when(received)}</Text>
-            {attachments.length > 0 && <Text size="sm" c="dimmed">Attachments (included in the download): <bdi>{attachments.join(", ")}</bdi></Text>}
+            <Title order={3} size="h5"><bdi>{subject || t("(no subject)")}</bdi></Title>
+            <Text size="sm" c="dimmed"><Sentence text={t("From {from} to {to}, {time}")} parts={{ from: <bdi>{from}</bdi>, to: <bdi>{to}</bdi>, time: when(received) }} /></Text>
+            {attachments.length > 0 && <Text size="sm" c="dimmed">{t("Attachments (included in the download):")} <bdi>{attachments.join(", ")}</bdi></Text>}
             <Text mt="md" dir="auto" style={{ whiteSpace: "pre-wrap" }}>{text}</Text>
           </Paper>
         )}

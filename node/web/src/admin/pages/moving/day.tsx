@@ -5,10 +5,11 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api } from "../../../shared/api/client";
+import { plural, t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
 import { useDomains } from "../../parts/accounts";
 import { RelayForm } from "../../parts/relay";
-import { counted, type Mover } from "./person";
+import type { Mover } from "./person";
 import type { Plan } from "./source";
 
 export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
@@ -33,7 +34,7 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
   const shares = Boolean(plan.settings.shares_domain);
   return (
     <>
-      <Switch label="Route mail to the source server until a user is cut over (split domain)" checked={shares} disabled={share.isPending} onChange={(e) => share.mutate(e.currentTarget.checked)} />
+      <Switch label={t("Route mail to the source server until a user is cut over (split domain)")} checked={shares} disabled={share.isPending} onChange={(e) => share.mutate(e.currentTarget.checked)} />
       <ProblemAlert error={share.error} />
       {domains.map((domain) => {
         const { id, name } = domain;
@@ -41,21 +42,21 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
         return (
           <Stack key={id} gap="xs">
             <Group>
-              <Button variant="default" disabled={waiting(id).length === 0} onClick={() => { bring.reset(); setAsked(domain); }}>Cut over all users of {name}</Button>
-              {shares && !lacksServer && <Button variant="subtle" aria-expanded={opened === id} onClick={() => setOpened(opened === id ? undefined : id)}>Split-domain server for {name}</Button>}
-              <Text size="sm">{counted(waiting(id).length, "user")} not cut over yet</Text>
+              <Button variant="default" disabled={waiting(id).length === 0} onClick={() => { bring.reset(); setAsked(domain); }}>{t("Cut over all users of {name}", { name })}</Button>
+              {shares && !lacksServer && <Button variant="subtle" aria-expanded={opened === id} onClick={() => setOpened(opened === id ? undefined : id)}>{t("Split-domain server for {name}", { name })}</Button>}
+              <Text size="sm">{plural(waiting(id).length, "{n} user not cut over yet", "{n} users not cut over yet")}</Text>
             </Group>
-            {lacksServer && <Alert color="yellow" variant="light">Mail for {name} is delivered to this server until you enter the source server’s SMTP address.</Alert>}
+            {lacksServer && <Alert color="yellow" variant="light">{t("Mail for {name} is delivered to this server until you enter the source server’s SMTP address.", { name })}</Alert>}
             {(lacksServer || opened === id) && (
-              <RelayForm of={`elsewhere of ${id}`} without="no mail is routed to the source server" load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
+              <RelayForm of={`elsewhere of ${id}`} without={t("no mail is routed to the source server")} load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
                 save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body }).finally(() => queries.invalidateQueries({ queryKey: ["movers"] }))} />
             )}
           </Stack>
         );
       })}
-      <Confirm opened={Boolean(asked)} title={`Cut over all users of ${asked?.name ?? ""}?`} action="Cut over" busy={bring.isPending} error={bring.error} onConfirm={() => bring.mutate()} onClose={() => setAsked(undefined)}>
-        Mail for {counted(waiting(asked?.id).length, "user")} will be delivered to this server from now on, and a final run will copy the remaining items.
-        {uncopied > 0 && ` Nothing has been copied yet for ${uncopied} of them, so their final run will take a long time.`}
+      <Confirm opened={Boolean(asked)} title={t("Cut over all users of {name}?", { name: asked?.name ?? "" })} action={t("Cut over")} busy={bring.isPending} error={bring.error} onConfirm={() => bring.mutate()} onClose={() => setAsked(undefined)}>
+        {plural(waiting(asked?.id).length, "Mail for {n} user will be delivered to this server from now on, and a final run will copy the remaining items.", "Mail for {n} users will be delivered to this server from now on, and a final run will copy the remaining items.")}
+        {uncopied > 0 && ` ${t("Nothing has been copied yet for {n} of them, so their final run will take a long time.", { n: uncopied })}`}
       </Confirm>
     </>
   );

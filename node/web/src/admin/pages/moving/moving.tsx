@@ -7,13 +7,15 @@ import { type ReactNode, useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
 import { span } from "../../../shared/format";
+import { plural, said, t } from "../../../shared/language";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
+import { Sentence } from "../../parts/sentence";
 import { Sortable } from "../../parts/sortable";
 import { Day } from "./day";
 import { AddPeople } from "./people";
-import { amountText, counted, isBusy, type Mover, PersonEditor, RunState, stageText } from "./person";
+import { amountText, isBusy, type Mover, PersonEditor, RunState, stageText } from "./person";
 import { originText, type Plan, SourceEditor } from "./source";
 
 type Amount = Schemas["MigrationAmount"];
@@ -23,15 +25,15 @@ export function MovingPage() {
   const [chosen, setChosen] = useState<string>();
   const [adding, setAdding] = useState(false);
   return (
-    <Page title="Migration" about="Mail, calendars and contacts are copied while users continue to work on the source server. You then cut users over, individually or all at once."
-      actions={<Button variant={plans.data?.items.length ? "default" : "filled"} onClick={() => setAdding(true)}>New migration</Button>}>
+    <Page title={t("Migration")} about={t("Mail, calendars and contacts are copied while users continue to work on the source server. You then cut users over, individually or all at once.")}
+      actions={<Button variant={plans.data?.items.length ? "default" : "filled"} onClick={() => setAdding(true)}>{t("New migration")}</Button>}>
       <Loaded query={plans}>
         {({ items }) => {
           const plan = items.find((one) => one.id === chosen) ?? items.at(-1);
-          if (!plan) return <Empty title="There are no migrations">You can migrate from Exchange, Kerio Connect, Dovecot, Zimbra, Gmail, Microsoft 365 or any other IMAP server, or from files.</Empty>;
+          if (!plan) return <Empty title={t("There are no migrations")}>{t("You can migrate from Exchange, Kerio Connect, Dovecot, Zimbra, Gmail, Microsoft 365 or any other IMAP server, or from files.")}</Empty>;
           return (
             <>
-              {items.length > 1 && <NativeSelect label="Migration" maw={360} data={items.map((one) => ({ value: one.id, label: one.settings.name }))} value={plan.id} onChange={(e) => setChosen(e.currentTarget.value)} />}
+              {items.length > 1 && <NativeSelect label={t("Migration")} maw={360} data={items.map((one) => ({ value: one.id, label: one.settings.name }))} value={plan.id} onChange={(e) => setChosen(e.currentTarget.value)} />}
               <Move key={plan.id} plan={plan} />
             </>
           );
@@ -88,37 +90,39 @@ function Move({ plan }: { plan: Plan }) {
   const copied = people.filter((person) => person.progress.copied).length;
   return (
     <>
-      {!isOpen && <Alert variant="light" title="This migration is finished">The stored passwords have been deleted. The reports are still available below.</Alert>}
-      <Step title="1. Source" actions={isOpen && <Button variant="default" onClick={() => setEditing("source")}>Edit</Button>}>
+      {!isOpen && <Alert variant="light" title={t("This migration is finished")}>{t("The stored passwords have been deleted. The reports are still available below.")}</Alert>}
+      <Step title={t("1. Source")} actions={isOpen && <Button variant="default" onClick={() => setEditing("source")}>{t("Edit")}</Button>}>
         {plan.settings.origins.map((origin, place) => <Text key={place} size="sm" className="wrap">{originText(origin)}</Text>)}
       </Step>
-      <Step title="2. Users" actions={isOpen && <Button variant={people.length ? "default" : "filled"} onClick={() => setEditing("people")}>Add users</Button>}>
+      <Step title={t("2. Users")} actions={isOpen && <Button variant={people.length ? "default" : "filled"} onClick={() => setEditing("people")}>{t("Add users")}</Button>}>
         <Text size="sm">
-          {people.length ? `${counted(people.length, "user")} in this migration.` : "No users have been added yet."} Create users, groups and aliases
-          by <Anchor component={Link} to="/import" inherit underline="always">importing the source server’s export</Anchor>, or synchronise them
-          from <Anchor component={Link} to="/sources" inherit underline="always">a directory</Anchor>.
+          {people.length ? plural(people.length, "{n} user in this migration.", "{n} users in this migration.") : t("No users have been added yet.")}{" "}
+          <Sentence text={t("Create users, groups and aliases by {importing}, or synchronise them from {directory}.")} parts={{
+            importing: <Anchor component={Link} to="/import" inherit underline="always">{t("importing the source server’s export")}</Anchor>,
+            directory: <Anchor component={Link} to="/sources" inherit underline="always">{t("a directory|after from")}</Anchor>,
+          }} />
         </Text>
       </Step>
-      <Step title="3. Connection test and dry run" actions={<>{button("Test connection", run("survey"))}{button("Dry run", run("rehearsal"))}</>}>
+      <Step title={t("3. Connection test and dry run")} actions={<>{button(t("Test connection"), run("survey"))}{button(t("Dry run"), run("rehearsal"))}</>}>
         <Text size="sm" role="status">
           {people.some(({ progress }) => progress.folders)
-            ? `Found: ${amountText(total(people, (person) => person.progress.found))}. To copy: ${amountText(total(people, toCome))}.`
-            : "The connection test signs in and counts the items. A dry run also lists the items that cannot be migrated and estimates the duration. Neither stores any items."}
-          {seconds.length > 0 && ` Estimated download time: ${lasts < 60 ? "less than a minute" : `about ${span(lasts * 1000)}`}.`}
+            ? t("Found: {found}. To copy: {remaining}.", { found: amountText(total(people, (person) => person.progress.found)), remaining: amountText(total(people, toCome)) })
+            : t("The connection test signs in and counts the items. A dry run also lists the items that cannot be migrated and estimates the duration. Neither stores any items.")}
+          {seconds.length > 0 && ` ${lasts < 60 ? t("Estimated download time: less than a minute.") : t("Estimated download time: about {time}.", { time: span(lasts * 1000) })}`}
         </Text>
       </Step>
-      <Step title="4. Copy" actions={<>
-        {button("Copy once", run("copy"))}
-        {plan.state !== "running" && button("Copy continuously", () => api("post", "/migrations/{id}/start", { at }))}
-        {(plan.state === "running" || people.some(isBusy)) && button("Stop", () => api("post", "/migrations/{id}/stop", { at }))}
+      <Step title={t("4. Copy")} actions={<>
+        {button(t("Copy once"), run("copy"))}
+        {plan.state !== "running" && button(t("Copy continuously"), () => api("post", "/migrations/{id}/start", { at }))}
+        {(plan.state === "running" || people.some(isBusy)) && button(t("Stop"), () => api("post", "/migrations/{id}/stop", { at }))}
       </>}>
         <Text size="sm" role="status">
-          {copied} of {people.length} users copied. {plan.state === "running" ? `New items are copied every ${counted(plan.settings.every_minutes ?? 60, "minute")}.` : "Each run copies only new items."}
+          {t("{copied} of {total} users copied.", { copied, total: people.length })} {plan.state === "running" ? plural(plan.settings.every_minutes ?? 60, "New items are copied every {n} minute.", "New items are copied every {n} minutes.") : t("Each run copies only new items.")}
         </Text>
       </Step>
       {isOpen && (
-        <Step title="5. Cutover">
-          <Text size="sm">After cutover, a user’s mail is delivered to this server, and a final run copies the remaining items. To cut over a single user, open the user below.</Text>
+        <Step title={t("5. Cutover")}>
+          <Text size="sm">{t("After cutover, a user’s mail is delivered to this server, and a final run copies the remaining items. To cut over a single user, open the user below.")}</Text>
           <Day plan={plan} people={people} />
         </Step>
       )}
@@ -126,21 +130,21 @@ function Move({ plan }: { plan: Plan }) {
       {isOpen && <Failures plan={plan} people={people} act={act.mutate} />}
       <Loaded query={movers}>
         {({ items }) => items.length > 0 && (
-          <Sortable label="Users in this migration" rows={items} rowKey={(person) => person.account} onOpen={(person) => setOpened(person.account)} columns={[
-            { title: "User", cell: (person) => person.address, by: true },
-            { title: "Active server", cell: stageText, by: true },
-            { title: "Found", cell: ({ progress }) => (progress.folders ? amountText(progress.found) : "—"), by: ({ progress }) => progress.found?.bytes },
-            { title: "Last run", cell: (person) => <RunState one={person} />, by: ({ progress }) => progress.activity },
-            { title: "Not migrated", cell: ({ progress }) => progress.problems || "—", by: ({ progress }) => progress.problems },
+          <Sortable label={t("Users in this migration")} rows={items} rowKey={(person) => person.account} onOpen={(person) => setOpened(person.account)} columns={[
+            { title: t("User|account"), cell: (person) => person.address, by: true },
+            { title: t("Active server"), cell: stageText, by: true },
+            { title: t("Found"), cell: ({ progress }) => (progress.folders ? amountText(progress.found) : "—"), by: ({ progress }) => progress.found?.bytes },
+            { title: t("Last run"), cell: (person) => <RunState one={person} />, by: ({ progress }) => progress.activity },
+            { title: t("Not migrated"), cell: ({ progress }) => progress.problems || "—", by: ({ progress }) => progress.problems },
           ]} />
         )}
       </Loaded>
       <Group>
         {isOpen && (
-          <RemoveButton label="Finish" what={plan.settings.name} onRemoved={() => undefined} remove={() => api("post", "/migrations/{id}/finish", { at })}
-            consequence={`Copying stops, and the stored passwords are deleted. Mail for all users in this migration is delivered to this server; ${people.filter((person) => person.stage !== "switched").length} of them have not had their final run.`} />
+          <RemoveButton label={t("Finish")} what={plan.settings.name} onRemoved={() => undefined} remove={() => api("post", "/migrations/{id}/finish", { at })}
+            consequence={t("Copying stops, and the stored passwords are deleted. Mail for all users in this migration is delivered to this server; {n} of them have not had their final run.", { n: people.filter((person) => person.stage !== "switched").length })} />
         )}
-        <RemoveButton label="Delete migration" what={plan.settings.name} consequence="The stored passwords and reports are deleted, and mail for all users in this migration is delivered to this server. Migrated items are kept." onRemoved={() => undefined}
+        <RemoveButton label={t("Delete migration")} what={plan.settings.name} consequence={t("The stored passwords and reports are deleted, and mail for all users in this migration is delivered to this server. Migrated items are kept.")} onRemoved={() => undefined}
           remove={() => api("delete", "/migrations/{id}", { at })} />
       </Group>
       {editing === "source" && <SourceEditor plan={plan} close={() => setEditing(undefined)} />}
@@ -168,12 +172,12 @@ function Failures({ plan, people, act }: { plan: Plan; people: Mover[]; act: (ac
       await api("post", "/migrations/{id}/runs", { at, body: { job: "survey", users: whose.map((one) => one.account) } });
     };
     return (
-      <Alert key={reason} color="red" variant="light" title={`Failed for ${whose.length === 1 ? whose[0]?.address : counted(whose.length, "user")}`}>
-        <Text size="sm" className="wrap">{sentence(reason)}</Text>
+      <Alert key={reason} color="red" variant="light" title={whose.length === 1 ? t("Failed for {address}", { address: whose[0]?.address ?? "" }) : t("Failed for {n} users", { n: whose.length })}>
+        <Text size="sm" className="wrap">{said(sentence(reason))}</Text>
         {origins.some((origin, place) => origin !== plan.settings.origins[place]) && (
           <Stack gap="xs" mt="xs" align="flex-start">
-            <Text size="sm">To compare the fingerprints, run <Code>openssl x509 -noout -fingerprint -sha256 -in FILE</Code> on the source server.</Text>
-            <Button variant="default" onClick={() => act(trust)}>Trust this certificate</Button>
+            <Text size="sm"><Sentence text={t("To compare the fingerprints, run {command} on the source server.")} parts={{ command: <Code>openssl x509 -noout -fingerprint -sha256 -in FILE</Code> }} /></Text>
+            <Button variant="default" onClick={() => act(trust)}>{t("Trust this certificate")}</Button>
           </Stack>
         )}
       </Alert>

@@ -6,9 +6,11 @@ import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { said, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
 import { useDomains } from "../../parts/accounts";
+import { Sentence } from "../../parts/sentence";
 import { Sortable } from "../../parts/sortable";
 import type { Plan } from "./source";
 
@@ -43,41 +45,44 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
     },
   });
   return (
-    <Editor title="Add users" opened onClose={close} onSave={() => add.mutate()} save="Add" busy={add.isPending || (way === "found" && found.isPending)} error={add.error}>
-      <Radio.Group label="Users to add" value={way} onChange={setWay}>
+    <Editor title={t("Add users")} opened onClose={close} onSave={() => add.mutate()} save={t("Add")} busy={add.isPending || (way === "found" && found.isPending)} error={add.error}>
+      <Radio.Group label={t("Users to add")} value={way} onChange={setWay}>
         <Stack gap="xs" mt="xs">
-          {hasFiles && <Radio value="found" label="All users found in the source files" />}
-          <Radio value="domain" label="All users of a domain" />
-          <Radio value="list" label="Users from a list, with their passwords if required" />
+          {hasFiles && <Radio value="found" label={t("All users found in the source files")} />}
+          <Radio value="domain" label={t("All users of a domain")} />
+          <Radio value="list" label={t("Users from a list, with their passwords if required")} />
         </Stack>
       </Radio.Group>
       {way === "domain" && (
         <>
-          <NativeSelect label="Domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
-          <Checkbox label="The source server uses usernames without the domain" checked={short} onChange={(e) => setShort(e.currentTarget.checked)} />
+          <NativeSelect label={t("Domain")} data={domains.map((one) => ({ value: one.id, label: one.name }))} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
+          <Checkbox label={t("The source server uses usernames without the domain")} checked={short} onChange={(e) => setShort(e.currentTarget.checked)} />
         </>
       )}
       {way === "list" && (
-        <Textarea label="Users" description="One per line: user;source username;source password. Only the first field is required. You can paste columns from a spreadsheet." autosize minRows={5} maxRows={14}
+        <Textarea label={t("Users")} description={t("One per line: user;source username;source password. Only the first field is required. You can paste columns from a spreadsheet.")} autosize minRows={5} maxRows={14}
           value={list} onChange={(e) => setList(e.currentTarget.value)} autoCapitalize="none" autoComplete="off" spellCheck={false} />
       )}
       {way === "found" && (
         <Loaded query={found}>
           {({ items, problems }) => (
             <>
-              {problems.map((problem) => <Alert key={problem} color="yellow" variant="light">{sentence(problem)}</Alert>)}
-              {items.length === 0 ? <Text>No users were found in the source files.</Text> : (
-                <Sortable label="Users found" rows={items} rowKey={(one) => `${one.login} ${one.paths.join()}`} columns={[
-                  { title: "Source name", cell: (one) => one.login, by: true },
-                  { title: "Target user", cell: (one) => one.user ?? "No match (skipped)", by: true },
-                  { title: "Files", cell: (one) => one.paths.join(", ") },
+              {problems.map((problem) => <Alert key={problem} color="yellow" variant="light">{said(sentence(problem))}</Alert>)}
+              {items.length === 0 ? <Text>{t("No users were found in the source files.")}</Text> : (
+                <Sortable label={t("Users found")} rows={items} rowKey={(one) => `${one.login} ${one.paths.join()}`} columns={[
+                  { title: t("Source name"), cell: (one) => one.login, by: true },
+                  { title: t("Target user"), cell: (one) => one.user ?? t("No match (skipped)"), by: true },
+                  { title: t("Files"), cell: (one) => one.paths.join(", ") },
                 ]} />
               )}
             </>
           )}
         </Loaded>
       )}
-      <Text size="sm" c="dimmed">The users must already exist on this server. If they do not, <Anchor component={Link} to="/import" inherit underline="always">import them</Anchor> first.</Text>
+      <Text size="sm" c="dimmed">
+        <Sentence text={t("The users must already exist on this server. If they do not, {link} first.")}
+          parts={{ link: <Anchor component={Link} to="/import" inherit underline="always">{t("import them")}</Anchor> }} />
+      </Text>
     </Editor>
   );
 }

@@ -1,6 +1,7 @@
 // What is usual for the servers that people come from.
 
 import type { Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 
 export type By = Schemas["MigrationSignOn"]["by"];
 
@@ -15,22 +16,22 @@ export interface Preset {
 }
 
 export const SIGN_ON: Record<By, string> = {
-  own: "Each user’s own password",
-  administrator: "Administrator who impersonates each user",
-  master: "Master user (user*master)",
-  exchange: "Account with full access to the mailboxes",
-  kerio: "Master password",
-  microsoft: "Registered application",
+  own: t("Each user’s own password"),
+  administrator: t("Administrator who impersonates each user"),
+  master: t("Master user (user*master)"),
+  exchange: t("Account with full access to the mailboxes"),
+  kerio: t("Master password"),
+  microsoft: t("Registered application"),
 };
 
-export const OTHER: Preset = { label: "Other IMAP server", by: ["own", "administrator", "master", "exchange", "kerio", "microsoft"], about: "Any server that supports IMAP." };
+export const OTHER: Preset = { label: t("Other IMAP server"), by: ["own", "administrator", "master", "exchange", "kerio", "microsoft"], about: t("Any server that supports IMAP.") };
 
 export const PRESETS: Preset[] = [
-  { label: "Exchange", by: ["exchange", "own"], about: "The Exchange IMAP service must be running. Calendars and contacts are migrated from files exported by Outlook." },
-  { label: "Kerio Connect", by: ["kerio", "own"], dav: "https://HOST/", about: "The master password must be allowed for the nodes’ IP addresses. Calendars and contacts require each user’s own password, or can be migrated from the Kerio store files." },
-  { label: "Dovecot", by: ["administrator", "master", "own"], about: "The administrator must be a Dovecot master user." },
-  { label: "Zimbra", by: ["administrator", "own"], dav: "https://HOST/dav/{name}/", about: "A global administrator can open all mailboxes." },
-  { label: "Gmail", host: "imap.gmail.com", by: ["own"], about: "Each user must provide an app password. Calendars and contacts are migrated from files exported by Google." },
-  { label: "Microsoft 365", host: "outlook.office365.com", by: ["microsoft"], about: "The application needs the permission IMAP.AccessAsApp, and full access to the mailboxes. Calendars and contacts are migrated from files exported by Outlook." },
+  { label: "Exchange", by: ["exchange", "own"], about: t("The Exchange IMAP service must be running. Calendars and contacts are migrated from files exported by Outlook.") },
+  { label: "Kerio Connect", by: ["kerio", "own"], dav: "https://HOST/", about: t("The master password must be allowed for the nodes’ IP addresses. Calendars and contacts require each user’s own password, or can be migrated from the Kerio store files.") },
+  { label: "Dovecot", by: ["administrator", "master", "own"], about: t("The administrator must be a Dovecot master user.") },
+  { label: "Zimbra", by: ["administrator", "own"], dav: "https://HOST/dav/{name}/", about: t("A global administrator can open all mailboxes.") },
+  { label: "Gmail", host: "imap.gmail.com", by: ["own"], about: t("Each user must provide an app password. Calendars and contacts are migrated from files exported by Google.") },
+  { label: "Microsoft 365", host: "outlook.office365.com", by: ["microsoft"], about: t("The application needs the permission IMAP.AccessAsApp, and full access to the mailboxes. Calendars and contacts are migrated from files exported by Outlook.") },
   OTHER,
 ];

@@ -5,6 +5,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { fieldError } from "../../../shared/parts/feedback";
 import { NEW_PLACE, PlaceFields } from "../../parts/place";
@@ -23,8 +24,8 @@ interface Row {
   preset: Preset;
 }
 
-const FILES = "Files: mbox, Maildir, .eml, Kerio store, PST";
-const SECURITY = [{ value: "tls", label: "TLS" }, { value: "starttls", label: "STARTTLS" }, { value: "none", label: "None (passwords are sent unencrypted)" }];
+const FILES = t("Files: mbox, Maildir, .eml, Kerio store, PST");
+const SECURITY = [{ value: "tls", label: "TLS" }, { value: "starttls", label: "STARTTLS" }, { value: "none", label: t("None (passwords are sent unencrypted)") }];
 const PLAIN = { autoCapitalize: "none", spellCheck: false, autoComplete: "off" } as const;
 
 function placeText(place: Schemas["PlaceLocation"]): string {
@@ -34,8 +35,8 @@ function placeText(place: Schemas["PlaceLocation"]): string {
 }
 
 export function originText(origin: Origin): string {
-  if (origin.kind === "imap") return `Mail from ${origin.host}`;
-  return origin.kind === "dav" ? `Calendars and contacts from ${origin.urls.join(", ")}` : `Files at ${placeText(origin.place)}`;
+  if (origin.kind === "imap") return t("Mail from {host}", { host: origin.host });
+  return origin.kind === "dav" ? t("Calendars and contacts from {urls}", { urls: origin.urls.join(", ") }) : t("Files at {location}", { location: placeText(origin.place) });
 }
 
 function signOn(by: By): SignOn {
@@ -50,7 +51,7 @@ const files = () => row({ kind: "files", place: NEW_PLACE.location });
 
 export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Plan) => void }) {
   const queries = useQueryClient();
-  const [name, setName] = useState(plan?.settings.name ?? "Old server");
+  const [name, setName] = useState(plan?.settings.name ?? t("Old server"));
   const [rows, setRows] = useState<Row[]>(plan?.settings.origins.map((origin, at) => ({ ...row(origin), kept: plan.has_passwords[at] ?? false })) ?? [imap(OTHER)]);
   const [pace, setPace] = useState({ at_once: plan?.settings.at_once ?? 4, every_minutes: plan?.settings.every_minutes ?? 60 });
   const save = useMutation({
@@ -75,37 +76,37 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
     setRows([preset ? imap(preset) : files()]);
   };
   return (
-    <Editor title={plan ? "Migration source" : "New migration"} opened onClose={() => close()} onSave={() => save.mutate()} busy={save.isPending} error={save.error}>
+    <Editor title={plan ? t("Migration source") : t("New migration")} opened onClose={() => close()} onSave={() => save.mutate()} busy={save.isPending} error={save.error}>
       {!plan && (
-        <NativeSelect label="Source type" data={[...PRESETS.map((one) => one.label), FILES]} value={first?.origin.kind === "imap" ? first.preset.label : FILES}
-          description={first?.origin.kind === "imap" ? first.preset.about : "One folder or file per user, named after the user."} onChange={(e) => choose(e.currentTarget.value)} data-autofocus />
+        <NativeSelect label={t("Source type")} data={[...PRESETS.map((one) => one.label), FILES]} value={first?.origin.kind === "imap" ? first.preset.label : FILES}
+          description={first?.origin.kind === "imap" ? first.preset.about : t("One folder or file per user, named after the user.")} onChange={(e) => choose(e.currentTarget.value)} data-autofocus />
       )}
       {rows.map((one, at) => {
         const set = (part: Partial<Row>) => setRows(rows.map((other) => (other === one ? { ...one, ...part } : other)));
         const { origin } = one;
         return (
-          <Fieldset key={at} legend={{ imap: "Mail (IMAP)", dav: "Calendars and contacts (CalDAV and CardDAV)", files: "Files" }[origin.kind]}>
+          <Fieldset key={at} legend={{ imap: t("Mail (IMAP)"), dav: t("Calendars and contacts (CalDAV and CardDAV)"), files: t("Files") }[origin.kind]}>
             <Stack gap="sm">
               {origin.kind === "imap" && <ImapFields row={one} origin={origin} set={set} />}
               {origin.kind === "dav" && <DavFields row={one} origin={origin} set={set} />}
               {origin.kind === "files" && (
                 <PlaceFields value={{ location: origin.place, secret: one.password }} hasSecret={one.kept} onChange={({ location, secret }) => set({ origin: { ...origin, place: location }, password: secret })} />
               )}
-              {rows.length > 1 && <Group><Button variant="subtle" size="compact-sm" onClick={() => setRows(rows.filter((other) => other !== one))}>Remove this source</Button></Group>}
+              {rows.length > 1 && <Group><Button variant="subtle" size="compact-sm" onClick={() => setRows(rows.filter((other) => other !== one))}>{t("Remove this source")}</Button></Group>}
             </Stack>
           </Fieldset>
         );
       })}
       <Group>
-        <Button variant="default" onClick={addDav}>Add CalDAV and CardDAV</Button>
-        <Button variant="default" onClick={() => setRows([...rows, files()])}>Add files</Button>
+        <Button variant="default" onClick={addDav}>{t("Add CalDAV and CardDAV")}</Button>
+        <Button variant="default" onClick={() => setRows([...rows, files()])}>{t("Add files")}</Button>
       </Group>
       <Group grow align="flex-start">
-        <TextInput label="Migration name" required value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} />
-        <NumberInput label="Concurrent users" min={1} max={32} allowDecimal={false} value={pace.at_once} error={fieldError(save.error, "at_once")} onChange={(value) => setPace({ ...pace, at_once: Number(value) })} />
-        <NumberInput label="Minutes between runs" min={1} allowDecimal={false} value={pace.every_minutes} error={fieldError(save.error, "every_minutes")} onChange={(value) => setPace({ ...pace, every_minutes: Number(value) })} />
+        <TextInput label={t("Migration name")} required value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} />
+        <NumberInput label={t("Concurrent users")} min={1} max={32} allowDecimal={false} value={pace.at_once} error={fieldError(save.error, "at_once")} onChange={(value) => setPace({ ...pace, at_once: Number(value) })} />
+        <NumberInput label={t("Minutes between runs")} min={1} allowDecimal={false} value={pace.every_minutes} error={fieldError(save.error, "every_minutes")} onChange={(value) => setPace({ ...pace, every_minutes: Number(value) })} />
       </Group>
-      <Text size="sm" c="dimmed">The source server is not modified, and saving does not start copying.</Text>
+      <Text size="sm" c="dimmed">{t("The source server is not modified, and saving does not start copying.")}</Text>
     </Editor>
   );
 }
@@ -117,12 +118,12 @@ interface Fields<K> {
 }
 
 function Secret({ label, row, set }: { label: string; row: Row; set: (part: Partial<Row>) => void }) {
-  return <PasswordInput label={label} description={row.kept ? "Leave empty to keep the stored value. Enter it again if you change the server." : undefined} value={row.password} onChange={(e) => set({ password: e.currentTarget.value })} autoComplete="new-password" />;
+  return <PasswordInput label={label} description={row.kept ? t("Leave empty to keep the stored value. Enter it again if you change the server.") : undefined} value={row.password} onChange={(e) => set({ password: e.currentTarget.value })} autoComplete="new-password" />;
 }
 
 function Fingerprint({ origin, set }: Fields<"imap" | "dav">) {
   return (
-    <TextInput {...PLAIN} label="Certificate fingerprint" description="SHA-256. Required only if the certificate was not issued by a trusted CA. The connection test shows the fingerprint." value={origin.fingerprint ?? ""}
+    <TextInput {...PLAIN} label={t("Certificate fingerprint")} description={t("SHA-256. Required only if the certificate was not issued by a trusted CA. The connection test shows the fingerprint.")} value={origin.fingerprint ?? ""}
       onChange={(e) => set({ origin: { ...origin, fingerprint: e.currentTarget.value.trim() || null } })} />
   );
 }
@@ -135,22 +136,22 @@ function ImapFields(props: Fields<"imap">) {
   return (
     <>
       <Group grow align="flex-start" preventGrowOverflow={false}>
-        <TextInput {...PLAIN} label="Server" required value={origin.host} onChange={(e) => change({ host: e.currentTarget.value.trim() })} flex="3 1 12rem" />
-        <NativeSelect label="Encryption" data={SECURITY} value={origin.security} onChange={(e) => secure(e.currentTarget.value as Schemas["MigrationSecurity"])} flex="2 1 8rem" />
-        <NumberInput label="Port" min={1} max={65535} allowDecimal={false} value={origin.port} onChange={(port) => change({ port: Number(port) })} flex="1 1 5rem" />
+        <TextInput {...PLAIN} label={t("Server")} required value={origin.host} onChange={(e) => change({ host: e.currentTarget.value.trim() })} flex="3 1 12rem" />
+        <NativeSelect label={t("Encryption")} data={SECURITY} value={origin.security} onChange={(e) => secure(e.currentTarget.value as Schemas["MigrationSecurity"])} flex="2 1 8rem" />
+        <NumberInput label={t("Port")} min={1} max={65535} allowDecimal={false} value={origin.port} onChange={(port) => change({ port: Number(port) })} flex="1 1 5rem" />
       </Group>
-      <NativeSelect label="Authentication method" data={row.preset.by.map((value) => ({ value, label: SIGN_ON[value] }))} value={who.by} onChange={(e) => change({ sign_on: signOn(e.currentTarget.value as By) })} />
+      <NativeSelect label={t("Authentication method")} data={row.preset.by.map((value) => ({ value, label: SIGN_ON[value] }))} value={who.by} onChange={(e) => change({ sign_on: signOn(e.currentTarget.value as By) })} />
       {"name" in who && (
-        <TextInput {...PLAIN} label="Administrator" description={who.by === "exchange" ? "DOMAIN/name" : undefined} required value={who.name} onChange={(e) => change({ sign_on: { ...who, name: e.currentTarget.value } })} />
+        <TextInput {...PLAIN} label={t("Administrator")} description={who.by === "exchange" ? "DOMAIN/name" : undefined} required value={who.name} onChange={(e) => change({ sign_on: { ...who, name: e.currentTarget.value } })} />
       )}
-      {who.by === "master" && <TextInput {...PLAIN} label="Master user separator" value={who.separator} onChange={(e) => change({ sign_on: { ...who, separator: e.currentTarget.value } })} />}
+      {who.by === "master" && <TextInput {...PLAIN} label={t("Master user separator")} value={who.separator} onChange={(e) => change({ sign_on: { ...who, separator: e.currentTarget.value } })} />}
       {who.by === "microsoft" && (
         <Group grow>
-          <TextInput {...PLAIN} label="Tenant ID" required value={who.tenant} onChange={(e) => change({ sign_on: { ...who, tenant: e.currentTarget.value.trim() } })} />
-          <TextInput {...PLAIN} label="Application (client) ID" required value={who.client} onChange={(e) => change({ sign_on: { ...who, client: e.currentTarget.value.trim() } })} />
+          <TextInput {...PLAIN} label={t("Tenant ID")} required value={who.tenant} onChange={(e) => change({ sign_on: { ...who, tenant: e.currentTarget.value.trim() } })} />
+          <TextInput {...PLAIN} label={t("Application (client) ID")} required value={who.client} onChange={(e) => change({ sign_on: { ...who, client: e.currentTarget.value.trim() } })} />
         </Group>
       )}
-      {who.by !== "own" && <Secret label={who.by === "microsoft" ? "Client secret" : "Password"} row={row} set={set} />}
+      {who.by !== "own" && <Secret label={who.by === "microsoft" ? t("Client secret") : t("Password")} row={row} set={set} />}
       {origin.security !== "none" && <Fingerprint {...props} />}
     </>
   );
@@ -160,11 +161,11 @@ function DavFields(props: Fields<"dav">) {
   const { row, origin, set } = props;
   return (
     <>
-      <Textarea {...PLAIN} label="URLs" description="One per line. {name} is replaced by the source username, and {local} and {domain} by its parts before and after the @." required autosize
+      <Textarea {...PLAIN} label={t("URLs")} description={t("One per line. {name} is replaced by the source username, and {local} and {domain} by its parts before and after the @.")} required autosize
         value={origin.urls.join("\n")} onChange={(e) => set({ origin: { ...origin, urls: e.currentTarget.value.split("\n") } })} />
-      <TextInput {...PLAIN} label="Source administrator" description="Leave empty to use each user’s own password. With an administrator, the URLs must contain a placeholder for the user." value={origin.administrator ?? ""}
+      <TextInput {...PLAIN} label={t("Source administrator")} description={t("Leave empty to use each user’s own password. With an administrator, the URLs must contain a placeholder for the user.")} value={origin.administrator ?? ""}
         onChange={(e) => set({ origin: { ...origin, administrator: e.currentTarget.value || null } })} />
-      {origin.administrator && <Secret label="Administrator password" row={row} set={set} />}
+      {origin.administrator && <Secret label={t("Administrator password")} row={row} set={set} />}
       <Fingerprint {...props} />
     </>
   );
