@@ -793,6 +793,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/connections": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the client connections and web sessions of all nodes.
+         * @description Domain administrators see only those of their domain's users.
+         */
+        get: operations["list_connections"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/connections/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Closes a client connection, or ends a web session on all nodes.
+         * @description A command in progress is completed first. The user can sign in again.
+         */
+        delete: operations["disconnect_client"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/contacts": {
         parameters: {
             query?: never;
@@ -1678,6 +1718,44 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/logs/debug": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the debug topics that are enabled on each node. */
+        get: operations["debug_logging"];
+        /** Enables debug topics on all nodes for a limited time, and disables all other topics. */
+        put: operations["set_debug_logging"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/logs/download": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the newest log lines of all nodes as a text file, oldest first. For this operation,
+         *     `limit` may be up to 50,000.
+         */
+        get: operations["download_log"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/mail-rules": {
         parameters: {
             query?: never;
@@ -2191,6 +2269,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/queue/batch": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Retries or deletes up to 100 queued messages. Deleted messages are lost, and no bounce is sent. */
+        post: operations["change_queue_entries"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/queue/retry": {
         parameters: {
             query?: never;
@@ -2202,6 +2297,26 @@ export interface paths {
         put?: never;
         /** Retries all queued messages now. */
         post: operations["retry_queue"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/queue/search": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Searches one part of the queue and returns the matches with their subjects.
+         * @description To search the whole queue, repeat the request with `after` set to `next` until `next` is null.
+         */
+        get: operations["search_queue"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2727,6 +2842,23 @@ export interface paths {
         get: operations["get_senders"];
         /** Sets the global allow and block lists. */
         put: operations["put_senders"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/services": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the services of this node with the addresses on which they are listening. */
+        get: operations["list_services"];
+        put?: never;
         post?: never;
         delete?: never;
         options?: never;
@@ -3777,6 +3909,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/support-bundle": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a ZIP file with the version, status, cluster state, services, settings and recent log
+         *     lines. It contains no secrets and no mail. The download is recorded in the audit log or, without
+         *     a quorum, in the node's log.
+         */
+        get: operations["download_support_bundle"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/templates": {
         parameters: {
             query?: never;
@@ -3913,6 +4066,67 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/tls/pkcs12": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Installs the certificate, chain and private key from a PFX (PKCS #12) file. All nodes use it
+         *     within seconds.
+         */
+        put: operations["put_tls_pkcs12"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/tls/request": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Creates a private key and a certificate signing request (CSR). The current certificate stays in
+         *     use until the request is completed.
+         */
+        post: operations["create_tls_request"];
+        /** Deletes the pending request and its private key. */
+        delete: operations["remove_tls_request"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/tls/request/certificate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Completes the pending request: installs the certificate that a CA issued for it. All nodes use
+         *     it within seconds.
+         */
+        put: operations["complete_tls_request"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/unlock": {
         parameters: {
             query?: never;
@@ -4029,7 +4243,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists users. */
+        /**
+         * Lists users with their mailbox usage. If more than 1,000 users are sorted by usage, the usage
+         *     can be up to a minute old.
+         */
         get: operations["list_users"];
         put?: never;
         /** Creates a local user with a mailbox. */
@@ -5940,6 +6157,22 @@ export interface components {
             /** @description The certificate's subject. */
             subject: string;
         };
+        /** @description A task of the go-live checklist. */
+        ChecklistItem: {
+            /** @description The stable name of the task: `users`, `dns`, `certificate` or `backup`. */
+            name: string;
+            /** @description The path of the admin console page for the task. */
+            page: string;
+            /** @description Whether the task is done. */
+            state: components["schemas"]["ChecklistState"];
+            /** @description What the administrator has to do. */
+            task: string;
+        };
+        /**
+         * @description The state of a task of the go-live checklist.
+         * @enum {string}
+         */
+        ChecklistState: "done" | "open" | "unchecked";
         /** @description Accounts to select or deselect. */
         ChooseInput: {
             /** @description The entries, each given by login name, address, name, key or distinguished name. */
@@ -6444,6 +6677,58 @@ export interface components {
              */
             text: string;
         };
+        /**
+         * @description Distinguishes network connections from web sessions.
+         * @enum {string}
+         */
+        ConnectionKind: "connection" | "web_session";
+        /** @description The connections of all nodes. */
+        ConnectionList: {
+            /** @description The matching connections up to the limit, newest first. */
+            items: components["schemas"]["ConnectionView"][];
+            /**
+             * @description The host names of nodes that did not report their connections, because they are unreachable
+             *     or run an older version.
+             */
+            silent: string[];
+            /** @description The number of matching connections. */
+            total: number;
+        };
+        /** @description An open client connection or a web session. */
+        ConnectionView: {
+            /** @description The client's IP address. For a web session, this is the address at sign-in. */
+            address?: string | null;
+            /** @description Whether the connection has been told to close and is finishing its current command. */
+            closing: boolean;
+            /** @description Whether this is the web session that made the request. */
+            current: boolean;
+            /**
+             * Format: int64
+             * @description The latest time at which a web session ends, in milliseconds since the Unix epoch.
+             */
+            expires?: number | null;
+            /** @description An opaque ID, which is unique in the cluster. */
+            id: string;
+            kind: components["schemas"]["ConnectionKind"];
+            /** @description The host name of the node. It is absent for a web session that is valid on all nodes. */
+            node?: string | null;
+            /** @description `SMTP`, `IMAP`, `POP3`, `ManageSieve` or `LDAP`, or `HTTPS` for a web session. */
+            protocol: string;
+            /**
+             * Format: int64
+             * @description The time of the connection or sign-in, in milliseconds since the Unix epoch.
+             */
+            since?: number | null;
+            /** @description Whether the connection uses TLS. */
+            tls: boolean;
+            /**
+             * Format: uuid
+             * @description The authenticated user. In a proxy session, this is the owner of the mailbox.
+             */
+            user?: string | null;
+            /** @description The user's primary address, or else the login name. */
+            user_name?: string | null;
+        };
         /** @description A contact to create or update. */
         ContactInput: components["schemas"]["AccountInput"] & {
             /** @description Personal details. */
@@ -6516,6 +6801,29 @@ export interface components {
             /** @description An explanation of why the address does not exist. */
             why: string;
         };
+        /** @description The debug topics that are enabled on all nodes. */
+        DebugLogging: {
+            /** @description The nodes that responded. */
+            nodes: components["schemas"]["NodeDebugLogging"][];
+            /** @description The host names of nodes that did not respond or whose version has no debug topics. */
+            silent: string[];
+        };
+        /** @description The debug topics to enable on all nodes. */
+        DebugLoggingInput: {
+            /**
+             * Format: int32
+             * @description The number of minutes after which debug logging ends, from 1 to 1,440. It also ends when a
+             *     node restarts.
+             */
+            minutes: number;
+            /** @description The topics. All other topics are disabled. */
+            topics: components["schemas"]["DebugTopic"][];
+        };
+        /**
+         * @description A group of components whose debug lines can be logged.
+         * @enum {string}
+         */
+        DebugTopic: "smtp" | "clients" | "authentication" | "directories" | "cluster";
         /**
          * @description The action of a mail rule.
          * @enum {string}
@@ -6616,6 +6924,16 @@ export interface components {
             tables: string[];
             /** @description The number of users in the tables. */
             users: number;
+        };
+        /** @description The result of a disconnect. */
+        DisconnectOutcome: {
+            /** @description Whether the connection has closed. If not, it closes after its current command. */
+            closed: boolean;
+            /**
+             * @description The host names of nodes that did not confirm the end of a web session. They may accept it
+             *     until they are in contact with the cluster again.
+             */
+            silent: string[];
         };
         /**
          * @description The DKIM signatures that are added to mail sent through a relay host: `both` (RSA and Ed25519), `rsa` (one RSA signature that does
@@ -7710,6 +8028,11 @@ export interface components {
         MessageList: {
             /** @description The events, grouped by message, newest message first. */
             items: components["schemas"]["MessageEvent"][];
+            /**
+             * @description The host names of nodes that answered only in part. A node with an older version matches
+             *     only whole addresses, domains and IDs.
+             */
+            partial?: string[];
             /** @description The host names of nodes that did not respond. */
             silent: string[];
         };
@@ -8311,6 +8634,18 @@ export interface components {
             /** @description The URI to scan as a QR code. */
             uri: string;
         };
+        /** @description The debug topics that are enabled on one node. */
+        NodeDebugLogging: {
+            /** @description The host name of the node. */
+            node: string;
+            /**
+             * Format: int64
+             * @description The number of seconds until the topics are disabled.
+             */
+            seconds_left: number;
+            /** @description The enabled topics. */
+            topics: components["schemas"]["DebugTopic"][];
+        };
         /** @description The installed releases and the update status of one node. */
         NodeUpdate: {
             /** @description Whether the node is an appliance, which updates itself. */
@@ -8504,6 +8839,12 @@ export interface components {
             /** @description Whether the password is stored in an external directory, which has its own policy. */
             in_directory: boolean;
             /**
+             * Format: int64
+             * @description The minimum length of a local user's password, even if the caller is not a local user. The
+             *     admin console's password generator needs it.
+             */
+            local_min_length: number;
+            /**
              * @description The requirements for a new password, one phrase each; empty if an external directory sets
              *     them.
              */
@@ -8612,6 +8953,13 @@ export interface components {
             id: string;
             /** @description The server. */
             server: components["schemas"]["RelayView"];
+        };
+        /** @description A PFX (PKCS #12) file with a certificate for all nodes. */
+        Pkcs12Input: {
+            /** @description The file, encoded in Base64. It may have up to 256 KiB and must contain one private key. */
+            file: string;
+            /** @description The password of the file; empty if it has none. */
+            password: string;
         };
         /**
          * @description The location of remote storage. It contains no secret: the share password or S3 secret key is
@@ -8723,6 +9071,18 @@ export interface components {
             /** @description The reason for the action. */
             reason: string;
         };
+        /** @description The certificate that one node presents. */
+        PresentedCertificate: {
+            /**
+             * Format: int64
+             * @description The expiry time, in milliseconds since the Unix epoch.
+             */
+            ends: number;
+            /** @description The names that the certificate covers. */
+            names: string[];
+            /** @description The host name of the node. */
+            node: string;
+        };
         /** @description A source to preview. */
         PreviewInput: components["schemas"]["SourceInput"] & {
             /**
@@ -8832,6 +9192,38 @@ export interface components {
             /** @description Whether only free/busy information is published. */
             busy_only: boolean;
         };
+        /**
+         * @description An action on queued messages.
+         * @enum {string}
+         */
+        QueueAction: "retry" | "delete";
+        /** @description An action and the queued messages to which it applies. */
+        QueueBatch: {
+            /** @description The action. */
+            action: components["schemas"]["QueueAction"];
+            /** @description The queue IDs, from 1 to 100 of them. */
+            ids: number[];
+        };
+        /** @description The result of an action on several queued messages. */
+        QueueBatchResult: {
+            /**
+             * Format: int32
+             * @description The number of messages to which the action was applied.
+             */
+            done: number;
+            /** @description The reason for the last failure, if there was one. */
+            error?: string | null;
+            /**
+             * Format: int32
+             * @description The number of messages for which the store did not confirm the action.
+             */
+            failed: number;
+            /**
+             * Format: int32
+             * @description The number of messages that were no longer in the queue.
+             */
+            missing: number;
+        };
         /** @description A message in the queue. */
         QueueEntry: {
             /**
@@ -8858,6 +9250,30 @@ export interface components {
              * @description Size in bytes.
              */
             size: number;
+        };
+        /** @description A queued message that matches a search. */
+        QueueMatch: {
+            /** @description The queue entry. */
+            entry: components["schemas"]["QueueEntry"];
+            /** @description The subject, or null if the message could not be read. */
+            subject?: string | null;
+        };
+        /** @description The matches in one part of the queue. */
+        QueueMatches: {
+            /** @description Whether a store or a message could not be read, so that matches may be missing. */
+            incomplete: boolean;
+            /** @description The matching messages. The list can be empty although later parts have matches. */
+            items: components["schemas"]["QueueMatch"][];
+            /**
+             * Format: int64
+             * @description The value of `after` for the next part, or null at the end of the queue.
+             */
+            next?: number | null;
+            /**
+             * Format: int32
+             * @description The number of messages that were examined.
+             */
+            scanned: number;
         };
         /** @description A recipient of a message in the queue. */
         QueueRecipient: {
@@ -8998,6 +9414,8 @@ export interface components {
         };
         /** @description The effects of removing a user. */
         RemovalView: {
+            /** @description The addresses that become aliases of the recipient because of `keep_addresses`. */
+            aliases?: string[];
             /**
              * Format: int64
              * @description The total size of the messages.
@@ -9538,6 +9956,29 @@ export interface components {
          * @enum {string}
          */
         Senders: "anyone" | "inside" | "members" | "some" | "directory";
+        /** @description The services of one node. */
+        ServiceList: {
+            /** @description The host name of the node. */
+            host: string;
+            /** @description The services. */
+            items: components["schemas"]["ServiceStatus"][];
+        };
+        /** @description A service of the node. It is turned off if it has neither bound nor unbound addresses. */
+        ServiceStatus: {
+            /** @description The IP addresses and ports on which the service is listening. */
+            addresses: string[];
+            /** @description The name of the service in `node.toml`, such as `imaps`. */
+            name: string;
+            /** @description How the service uses TLS. */
+            tls: components["schemas"]["ServiceTls"];
+            /** @description The configured addresses on which the service is not listening. */
+            unbound: components["schemas"]["UnboundAddress"][];
+        };
+        /**
+         * @description How a service uses TLS.
+         * @enum {string}
+         */
+        ServiceTls: "none" | "starttls" | "implicit" | "mutual";
         /** @description A new value. */
         SettingInput: {
             /** @description The value; `null` restores the default. */
@@ -9656,6 +10097,43 @@ export interface components {
              *     when the browser closes.
              */
             public?: boolean | null;
+        };
+        /** @description The certificate that a CA issued for the pending request. */
+        SignedCertificateInput: {
+            /**
+             * @description The certificate and its intermediate certificates in any order, or a PKCS #7 bundle, in PEM
+             *     format.
+             */
+            certificate: string;
+        };
+        /** @description The contents of a new certificate signing request (CSR). */
+        SigningRequestInput: {
+            /** @description The two-letter country code of the organisation. */
+            country?: string;
+            /** @description The key type; `rsa2048` if omitted. */
+            key_type?: components["schemas"]["TlsKeyType"];
+            /** @description The city of the organisation. */
+            locality?: string;
+            /** @description The host names, which may be wildcards. The first is also the common name. */
+            names: string[];
+            /** @description The name of the organisation, if the CA requires it. */
+            organization?: string;
+            /** @description The state or province of the organisation. */
+            state?: string;
+        };
+        /** @description A pending certificate signing request (CSR). */
+        SigningRequestView: {
+            /**
+             * Format: int64
+             * @description The creation time, in milliseconds since the Unix epoch.
+             */
+            created: number;
+            /** @description The type of the private key. */
+            key_type: components["schemas"]["TlsKeyType"];
+            /** @description The requested host names. */
+            names: string[];
+            /** @description The request to submit to the CA, in PEM format. */
+            pem: string;
         };
         /** @description A user's mail rules. */
         SortingView: {
@@ -9870,6 +10348,13 @@ export interface components {
         };
         /** @description The status of the node. */
         Status: {
+            /**
+             * Format: int64
+             * @description When the TLS certificate that this node presents to clients expires.
+             */
+            certificate_expires?: number | null;
+            /** @description The go-live checklist. The server is ready for production when every item is done. */
+            checklist?: components["schemas"]["ChecklistItem"][];
             /** @description The numbers of accounts, domains, sources and queued messages. */
             counts: components["schemas"]["Counts"];
             /**
@@ -9883,11 +10368,24 @@ export interface components {
             host: string;
             /**
              * Format: int64
+             * @description When the newest complete backup started, whether a backup job or a download; null if there
+             *     is none.
+             */
+            last_backup?: number | null;
+            /**
+             * Format: int64
              * @description The node's current time, in milliseconds since the Unix epoch.
              */
             now: number;
+            /**
+             * Format: int64
+             * @description When the oldest queued message was accepted; null if no message was found.
+             */
+            oldest_queued?: number | null;
             /** @description The problems that need attention, most severe first. */
             problems: components["schemas"]["StatusProblem"][];
+            /** @description Whether a store did not respond, so that its queued messages are not included. */
+            queue_incomplete?: boolean;
             /** @description Whether all services are available. */
             ready: boolean;
             /**
@@ -9904,6 +10402,8 @@ export interface components {
             grave: boolean;
             /** @description A description of the problem. */
             message: string;
+            /** @description The path of the admin console page for the remedy, such as `/backup`. */
+            page?: string;
             /** @description The suggested remedy. */
             remedy: string;
         };
@@ -10073,6 +10573,11 @@ export interface components {
             second_key?: string | null;
         };
         /**
+         * @description The type of a new private key. `ecdsa` uses the curve P-256.
+         * @enum {string}
+         */
+        TlsKeyType: "rsa2048" | "rsa4096" | "ecdsa";
+        /**
          * @description The TLS mode of the connection to a source.
          * @enum {string}
          */
@@ -10115,6 +10620,8 @@ export interface components {
             ordered: boolean;
             /** @description The ACME status. */
             orders: components["schemas"]["OrdersView"];
+            presented?: components["schemas"]["PresentedCertificate"] | null;
+            request?: components["schemas"]["SigningRequestView"] | null;
             /** @description A warning that the certificate expires soon; otherwise null. */
             warning?: string | null;
         };
@@ -10180,6 +10687,15 @@ export interface components {
             fingerprint: string;
             /** @description The CA's subject. */
             subject: string;
+        };
+        /** @description A configured address that the node could not bind. The node keeps retrying. */
+        UnboundAddress: {
+            /** @description The IP address and port. */
+            address: string;
+            /** @description The reason why binding failed. */
+            reason: string;
+            /** @description The suggested remedy. */
+            remedy: string;
         };
         /** @description A rolling update. Nodes are updated one at a time, and the first failure stops it. */
         UpdateRound: {
@@ -10404,6 +10920,12 @@ export interface components {
              *     through a group.
              */
             effective_own_domain_only: boolean;
+            /**
+             * Format: int64
+             * @description The storage quota in bytes that applies, which is the user's own or the default; null means
+             *     unlimited.
+             */
+            effective_quota_bytes?: number | null;
             /** @description The rights including those from groups. */
             effective_rights: components["schemas"]["RightsName"];
             /**
@@ -10472,12 +10994,13 @@ export interface components {
             successor?: components["schemas"]["SuccessorView"] | null;
             /**
              * Format: int64
-             * @description The bytes in use. Present only when a single user is requested.
+             * @description The bytes in use. Absent in the response to a change, and if the mailbox's store does not
+             *     respond.
              */
             used_bytes?: number | null;
             /**
              * Format: int64
-             * @description The number of items. Present only when a single user is requested.
+             * @description The number of items. Present whenever `used_bytes` is.
              */
             used_items?: number | null;
         };
@@ -10497,6 +11020,8 @@ export interface components {
         };
         /** @description The signed-in caller. */
         WhoAmI: {
+            /** @description The caller's IP address as the node sees it; null for the local command line. */
+            address?: string | null;
             /** @description Whether the password can be changed here, wherever it is stored. */
             can_change_password: boolean;
             /** @description The display name. */
@@ -10526,6 +11051,11 @@ export interface components {
             mechanism: string;
             /** @description Login name. */
             name: string;
+            /**
+             * @description Whether the account has administrative or archive search rights that do not apply, because
+             *     the setting `admin.networks` does not include the caller's IP address.
+             */
+            outside_admin_networks: boolean;
             /** @description Whether this is a public computer, on which nothing is stored in the browser. */
             public: boolean;
             /** @description The caller's administrative rights. */
@@ -10686,7 +11216,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -12426,6 +12956,73 @@ export interface operations {
             };
         };
     };
+    list_connections: {
+        parameters: {
+            query?: {
+                /** @description Lists only connections or only web sessions. */
+                kind?: "connection" | "web_session";
+                /** @description Matches only this user. */
+                user?: string;
+                /** @description Matches text in the protocol, user, client address or node. Case is ignored. */
+                contains?: string;
+                /** @description The maximum number of entries, up to 1000. The default is 200. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConnectionList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    disconnect_client: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DisconnectOutcome"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_contacts: {
         parameters: {
             query?: {
@@ -12438,7 +13035,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -14006,7 +14603,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -14648,6 +15245,10 @@ export interface operations {
                 category?: string;
                 /** @description Matches only lines that contain this text. */
                 contains?: string;
+                /** @description Matches only lines at or after this time, in milliseconds since the Unix epoch. */
+                since?: number;
+                /** @description Matches only lines before this time, in milliseconds since the Unix epoch. */
+                until?: number;
                 /** @description The maximum number of lines, up to 2,000. */
                 limit?: number;
             };
@@ -14663,6 +15264,108 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["LogLines"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    debug_logging: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DebugLogging"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_debug_logging: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DebugLoggingInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DebugLogging"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    download_log: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Matches only this category, such as `mail`, `security`, `warning`, `error`, `config` or
+                 *     `operation`; empty for all categories.
+                 */
+                category?: string;
+                /** @description Matches only lines that contain this text. */
+                contains?: string;
+                /** @description Matches only lines at or after this time, in milliseconds since the Unix epoch. */
+                since?: number;
+                /** @description Matches only lines before this time, in milliseconds since the Unix epoch. */
+                until?: number;
+                /** @description The maximum number of lines, up to 2,000. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/plain": string;
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -14775,8 +15478,8 @@ export interface operations {
         parameters: {
             query?: {
                 /**
-                 * @description An address, `@` followed by a domain, a host's IP address or a message ID from the logs;
-                 *     empty for all messages.
+                 * @description Any part of a sender, a recipient or the subject, ignoring case, or a whole client IP
+                 *     address or message ID from the logs; empty for all messages.
                  */
                 text?: string;
                 /**
@@ -15799,6 +16502,38 @@ export interface operations {
             };
         };
     };
+    change_queue_entries: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["QueueBatch"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QueueBatchResult"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     retry_queue: {
         parameters: {
             query?: never;
@@ -15814,6 +16549,42 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    search_queue: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Any part of the sender, a recipient, the subject or the last error, ignoring case; empty for
+                 *     all messages.
+                 */
+                text?: string;
+                /** @description The value of `next` in the previous response. */
+                after?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QueueMatches"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -16050,7 +16821,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -17034,6 +17805,34 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SenderList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_services: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -18730,7 +19529,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -19258,6 +20057,34 @@ export interface operations {
             };
         };
     };
+    download_support_bundle: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/zip": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_templates: {
         parameters: {
             query?: never;
@@ -19615,6 +20442,128 @@ export interface operations {
             };
         };
     };
+    put_tls_pkcs12: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Pkcs12Input"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TlsView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_tls_request: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SigningRequestInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SigningRequestView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_tls_request: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    complete_tls_request: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SignedCertificateInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TlsView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     unlock: {
         parameters: {
             query?: never;
@@ -19841,7 +20790,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
                 /** @description Matches users who have existed, and have not signed in, for at least this many days. */
@@ -20115,6 +21064,11 @@ export interface operations {
                  *     all messages have been transferred.
                  */
                 mail_to?: string;
+                /**
+                 * @description With `mail_to`, turns the user's addresses into aliases of that recipient. An address that
+                 *     an alias or a group already has is left as it is.
+                 */
+                keep_addresses?: boolean;
                 /** @description Validates the request and reports what would be done, without changing anything. */
                 dry_run?: boolean;
             };
