@@ -109,9 +109,9 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
               {!readOnly && (
                 <Group gap="xs">
                   <FileButton onChange={(file) => file && logo.mutate(file)} accept="image/png,image/jpeg,image/svg+xml" inputProps={{ "aria-label": t("Logo") }}>
-                    {(button) => <Button {...button} variant=t("default") loading={logo.isPending}>{saved.logo ? t("Choose another logo") : t("Choose a logo")}</Button>}
+                    {(button) => <Button {...button} variant="default" loading={logo.isPending}>{saved.logo ? t("Choose another logo") : t("Choose a logo")}</Button>}
                   </FileButton>
-                  {saved.logo && <Button variant=t("default") onClick={() => logo.mutate(new Blob([]))}>{t("Remove the logo")}</Button>}
+                  {saved.logo && <Button variant="default" onClick={() => logo.mutate(new Blob([]))}>{t("Remove the logo")}</Button>}
                   <Text size="sm" c="dimmed">{t("PNG, JPEG or SVG, up to 100 KB. The logo is saved immediately.")}</Text>
                 </Group>
               )}
@@ -170,7 +170,7 @@ function Links({ links, set, readOnly, error }: { links: Link[]; set: (links: Li
             {!readOnly && <CloseButton aria-label={t("Remove link {number}", { number: at + 1 })} onClick={() => set(links.filter((_, place) => place !== at))} />}
           </Group>
         ))}
-        {!readOnly && links.length < MAX_LINKS && <Button variant=t("default") size="xs" onClick={() => set([...links, { label: "", url: "" }])}>{t("Add a link")}</Button>}
+        {!readOnly && links.length < MAX_LINKS && <Button variant="default" size="xs" onClick={() => set([...links, { label: "", url: "" }])}>{t("Add a link")}</Button>}
       </Stack>
     </Input.Wrapper>
   );
