@@ -53,7 +53,7 @@ export function SortingPage() {
   );
 }
 
-export function CustomScriptAlert({ view }: { view: Schemas["UserRulesView"] }) {
+export function CustomScriptAlert({ view }: { view: Schemas["SortingView"] }) {
   if (!view.by_hand) return null;
   return (
     <Alert color="yellow" variant="light" title={t("The custom Sieve script {name} is active", { name: view.by_hand })}>

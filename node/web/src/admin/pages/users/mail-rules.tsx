@@ -11,7 +11,7 @@ import { Loaded } from "../../../shared/parts/feedback";
 import { useDraft, useSection } from "../../../shared/parts/form";
 
 type Rule = Schemas["UserRule"];
-type View = Schemas["UserRulesView"];
+type View = Schemas["SortingView"];
 
 /** Forwarding is stored as a first rule that forwards every message and lets the other rules run. The user sees it among the rules in webmail. */
 interface Parts {
@@ -21,18 +21,19 @@ interface Parts {
 }
 
 function isForwarding(rule: Rule): boolean {
-  const forwardsOnly = (rule.actions ?? []).every((action) => action.do === "forward");
-  return forwardsOnly && !rule.conditions?.length && Boolean(rule.go_on) && !rule.disabled && !rule.even_junk;
+  const forwardsOnly = rule.actions.every((action) => action.do === "forward");
+  return forwardsOnly && rule.conditions.length === 0 && rule.go_on && !rule.disabled && !rule.even_junk;
 }
 
-function split({ rules: { rules = [], away = {} } }: View): Parts {
+function split({ rules: { rules, away } }: View): Parts {
   const [first, ...others] = rules;
   if (!first || !isForwarding(first)) return { forwardTo: [], rules, away };
-  return { forwardTo: (first.actions ?? []).flatMap((action) => (action.do === "forward" ? [action.with] : [])), rules: others, away };
+  return { forwardTo: first.actions.flatMap((action) => (action.do === "forward" ? [action.with] : [])), rules: others, away };
 }
 
 function join({ forwardTo, rules, away }: Parts): Schemas["UserRules"] {
-  const forwarding: Rule = { name: t("Forwarding"), go_on: true, actions: forwardTo.map((address) => ({ do: "forward", with: address })) };
+  const actions = forwardTo.map((address) => ({ do: "forward" as const, with: address }));
+  const forwarding: Rule = { name: t("Forwarding"), conditions: [], any: false, actions, go_on: true, disabled: false, even_junk: false };
   return { rules: forwardTo.length > 0 ? [forwarding, ...rules] : rules, away };
 }
 
