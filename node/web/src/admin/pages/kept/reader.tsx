@@ -8,7 +8,7 @@ import { when } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
-import { Sentence } from "../../parts/sentence";
+import { WithElements } from "../../parts/with-elements";
 
 /** As many as the server tells at once. */
 const SIZE = 50;
@@ -77,7 +77,7 @@ function Letter({ at, back }: { at: { id: string; folder: string; uid: number };
         {({ subject, from, to, received, attachments, text }) => (
           <Paper withBorder p="md" className="wrap">
             <Title order={3} size="h5"><bdi>{subject || t("(no subject)")}</bdi></Title>
-            <Text size="sm" c="dimmed"><Sentence text={t("From {from} to {to}, {time}")} parts={{ from: <bdi>{from}</bdi>, to: <bdi>{to}</bdi>, time: when(received) }} /></Text>
+            <Text size="sm" c="dimmed"><WithElements text={t("From {from} to {to}, {time}")} elements={{ from: <bdi>{from}</bdi>, to: <bdi>{to}</bdi>, time: when(received) }} /></Text>
             {attachments.length > 0 && <Text size="sm" c="dimmed">{t("Attachments (included in the download):")} <bdi>{attachments.join(", ")}</bdi></Text>}
             <Text mt="md" dir="auto" style={{ whiteSpace: "pre-wrap" }}>{text}</Text>
           </Paper>

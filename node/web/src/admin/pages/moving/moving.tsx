@@ -11,7 +11,7 @@ import { plural, said, t } from "../../../shared/language";
 import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
-import { Sentence } from "../../parts/sentence";
+import { WithElements } from "../../parts/with-elements";
 import { Sortable } from "../../parts/sortable";
 import { Day } from "./day";
 import { AddPeople } from "./people";
@@ -97,7 +97,7 @@ function Move({ plan }: { plan: Plan }) {
       <Step title={t("2. Users")} actions={isOpen && <Button variant={people.length ? "default" : "filled"} onClick={() => setEditing("people")}>{t("Add users")}</Button>}>
         <Text size="sm">
           {people.length ? plural(people.length, "{n} user in this migration.", "{n} users in this migration.") : t("No users have been added yet.")}{" "}
-          <Sentence text={t("Create users, groups and aliases by {importing}, or synchronise them from {directory}.")} parts={{
+          <WithElements text={t("Create users, groups and aliases by {importing}, or synchronise them from {directory}.")} elements={{
             importing: <Anchor component={Link} to="/import" inherit underline="always">{t("importing the source server’s export")}</Anchor>,
             directory: <Anchor component={Link} to="/sources" inherit underline="always">{t("a directory|after from")}</Anchor>,
           }} />
@@ -176,7 +176,7 @@ function Failures({ plan, people, act }: { plan: Plan; people: Mover[]; act: (ac
         <Text size="sm" className="wrap">{said(sentence(reason))}</Text>
         {origins.some((origin, place) => origin !== plan.settings.origins[place]) && (
           <Stack gap="xs" mt="xs" align="flex-start">
-            <Text size="sm"><Sentence text={t("To compare the fingerprints, run {command} on the source server.")} parts={{ command: <Code>openssl x509 -noout -fingerprint -sha256 -in FILE</Code> }} /></Text>
+            <Text size="sm"><WithElements text={t("To compare the fingerprints, run {command} on the source server.")} elements={{ command: <Code>openssl x509 -noout -fingerprint -sha256 -in FILE</Code> }} /></Text>
             <Button variant="default" onClick={() => act(trust)}>{t("Trust this certificate")}</Button>
           </Stack>
         )}

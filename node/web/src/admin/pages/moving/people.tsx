@@ -10,7 +10,7 @@ import { said, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
 import { useDomains } from "../../parts/accounts";
-import { Sentence } from "../../parts/sentence";
+import { WithElements } from "../../parts/with-elements";
 import { Sortable } from "../../parts/sortable";
 import type { Plan } from "./source";
 
@@ -80,8 +80,8 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
         </Loaded>
       )}
       <Text size="sm" c="dimmed">
-        <Sentence text={t("The users must already exist on this server. If they do not, {link} first.")}
-          parts={{ link: <Anchor component={Link} to="/import" inherit underline="always">{t("import them")}</Anchor> }} />
+        <WithElements text={t("The users must already exist on this server. If they do not, {link} first.")}
+          elements={{ link: <Anchor component={Link} to="/import" inherit underline="always">{t("import them")}</Anchor> }} />
       </Text>
     </Editor>
   );
