@@ -92,7 +92,7 @@ test("received mail appears in the charts and in the fullest mailboxes", async (
   await checkLayout("statistics");
 
   await openDashboard();
-  await region("Mail in the last 14 days").getByText("Delivered to mailboxes: 2", { exact: true }).waitFor();
+  await region("Mail in the last 14 days").getByText("Accepted: 2", { exact: true }).waitFor();
   assert.match(await region("Fullest mailboxes").getByRole("listitem").first().innerText(), /anna@example\.test\s+6\d\.\d KB/);
   await checkLayout("dashboard");
 });

@@ -7,7 +7,7 @@ import { Panel } from "./panel";
 import { useMailCounts, useNodes } from "./queries";
 
 const DAYS = 14;
-const EVENTS = [["delivered", t("Delivered to mailboxes")], ["sent", t("Sent to other servers")]];
+const EVENTS = [["accepted", t("Accepted|messages")], ["sent", t("Sent to other servers")]];
 
 export function Traffic() {
   const counts = useMailCounts(DAYS);
