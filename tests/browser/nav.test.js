@@ -45,7 +45,7 @@ async function visit(page, path) {
 
 /** Returns the path of every page that the menu leads to, and of the pages that have no tab. */
 async function allPages(page) {
-  const areas = await hrefs(page.locator('nav a[href^="/admin"]:not(.tabs a)'));
+  const areas = await hrefs(page.getByRole("navigation", { name: /^(Main menu|Hauptmenü)$/ }).locator('a[href^="/admin"]'));
   const paths = new Set(areas);
   for (const area of areas) {
     await visit(page, area);

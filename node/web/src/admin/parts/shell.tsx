@@ -132,7 +132,7 @@ function Me() {
     }
   };
   return (
-    <Menu position="bottom-end">
+    <Menu position="bottom-end" withInitialFocusPlaceholder={false}>
       <Menu.Target>
         <UnstyledButton className="header-tool" aria-label={t("Your account")}>
           <Icon name="user" />
