@@ -173,7 +173,10 @@ test("the account menu switches to German, and every page opens in German", asyn
   assert.equal(await page.locator("html").getAttribute("lang"), "de");
   for (const path of await allPages(page)) {
     await visit(page, path);
-    assert.doesNotMatch(await page.locator("main").innerText(), /Something went wrong|Noch einmal versuchen|\{\w+\}|undefined/, path);
+    const text = await page.locator("body").innerText();
+    assert.doesNotMatch(text, /Something went wrong|Noch einmal versuchen|undefined/, path);
+    // The appearance page lists the placeholders of a signature.
+    if (path !== "/admin/appearance") assert.doesNotMatch(text, /\{\w+\}/, path);
   }
   await page.setViewportSize(PHONE);
   await page.getByRole("button", { name: "Schnellsuche" }).click();

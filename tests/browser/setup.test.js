@@ -94,12 +94,12 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await page.goto(`${URL}/`);
   await step(page, "Set up this node");
   assert.match(page.url(), /\/setup$/);
-  await page.getByLabel("Setup code").fill("wrong-code-0000");
+  await page.getByRole("textbox", { name: "Setup code" }).fill("wrong-code-0000");
   await page.getByRole("button", { name: "Start setup" }).click();
   await page.getByRole("alert").waitFor();
   await assertFits(page);
   await shot(page, "setup-0-wrong-code");
-  await page.getByLabel("Setup code").fill(code);
+  await page.getByRole("textbox", { name: "Setup code" }).fill(code);
   await page.keyboard.press("Enter");
 
   await step(page, "Setup type");
@@ -107,7 +107,7 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
 
   const second = await open(browser, URL);
   await second.page.goto(`${URL}/`);
-  await second.page.getByLabel("Setup code").fill(code);
+  await second.page.getByRole("textbox", { name: "Setup code" }).fill(code);
   await second.page.getByRole("button", { name: "Start setup" }).click();
   await second.page.getByRole("alert").waitFor();
   await shot(second.page, "setup-second-browser");
