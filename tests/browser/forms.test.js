@@ -30,11 +30,11 @@ async function api(method, path, data) {
 const stored = async (name) => (await api("get", "settings")).find((one) => one.name === name).value;
 const focused = (locator) => locator.and(page.locator(":focus")).waitFor();
 
-/** Sends a message and returns the first reply that rejects it, or else the last reply. */
-async function send(to, from = "sender@remote.example") {
+/** Starts an SMTP transaction and returns the first reply that rejects it, or else the last reply. */
+async function smtp(from, to, ...rest) {
   const [host, port] = need("POSTHOUSE_SMTP").split(":");
   const socket = connect(Number(port), host);
-  const commands = ["HELO remote.example", `MAIL FROM:<${from}>`, `RCPT TO:<${to}>`, "DATA", `From: ${from}\r\nSubject: Offer\r\n\r\nHello.\r\n.`];
+  const commands = ["HELO remote.example", `MAIL FROM:<${from}>`, `RCPT TO:<${to}>`, ...rest];
   try {
     for await (const reply of createInterface({ input: socket })) {
       if (commands.length === 0 || !/^[23]/.test(reply)) return reply;
@@ -45,6 +45,10 @@ async function send(to, from = "sender@remote.example") {
     socket.destroy();
   }
 }
+
+const send = (to, from = "sender@remote.example") => smtp(from, to, "DATA", `From: ${from}\r\nSubject: Offer\r\n\r\nHello.\r\n.`);
+/** No message follows, so that the node has nothing to deliver to another host. */
+const relay = () => smtp("scanner@example.test", "partner@remote.example");
 
 async function save(form) {
   await form.getByRole("button", { name: "Save", exact: true }).click();
@@ -67,7 +71,7 @@ async function assertUsable(name) {
 }
 
 test("a scanner is allowed to relay: a list is edited in rows, and a wrong entry is marked", async () => {
-  assert.match(await send("partner@remote.example", "scanner@example.test"), /^5/);
+  assert.match(await relay(), /^5/);
   await page.goto(`${URL}/admin/sending#smtp.sending_networks`);
   const form = page.getByRole("form", { name: "Sending limits and relaying" });
   const rows = form.getByRole("textbox", { name: "Relay for trusted networks" });
@@ -82,10 +86,10 @@ test("a scanner is allowed to relay: a list is edited in rows, and a wrong entry
   await rows.nth(1).fill("192.0.2.0/24");
   await save(form);
   assert.equal(await stored("smtp.sending_networks"), "127.0.0.1, 192.0.2.0/24");
-  assert.match(await send("partner@remote.example", "scanner@example.test"), /^250/);
+  assert.match(await relay(), /^250/);
   await form.getByRole("button", { name: "Remove 127.0.0.1" }).click();
   await save(form);
-  assert.match(await send("partner@remote.example", "scanner@example.test"), /^5/);
+  assert.match(await relay(), /^5/);
 });
 
 test("several settings are discarded, saved and reset together", async () => {
