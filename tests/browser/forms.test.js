@@ -64,7 +64,8 @@ async function assertUsable(name) {
   await assertAccessible(page);
   await shot(page, name);
   await page.setViewportSize(PHONE);
-  await page.waitForFunction(() => !document.querySelector("main table"));
+  // The menu slides away, and tables become cards.
+  await page.waitForFunction(() => !document.querySelector("main table") && document.querySelector("h1").getBoundingClientRect().left < 20);
   await assertFits(page);
   await shot(page, `${name}-phone`);
   await page.setViewportSize(DESK);
@@ -151,7 +152,8 @@ test("the address of a group is derived from any name, and can be changed or lef
   assert.equal(await email.inputValue(), "buero-cafe-2@example.test");
   await email.fill("anna@example.test");
   await dialog.getByRole("button", { name: "Save" }).click();
-  await dialog.getByRole("alert").getByText(/anna/).first().waitFor();
+  await dialog.getByRole("alert").getByText("already delivered to anna@example.test").waitFor();
+  assert.equal((await api("get", "groups?search=caf")).total, 0);
   await email.fill("");
   await saveDialog();
   assert.deepEqual((await api("get", "groups?search=caf")).items.map((group) => group.addresses), [[]]);

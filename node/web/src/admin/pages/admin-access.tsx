@@ -60,7 +60,7 @@ function NetworksForm({ stored }: { stored: string[] }) {
     <Paper component="form" onSubmit={submit} withBorder p="md" maw={640}>
       <Stack>
         <Title order={2} size="h4">{stored.length === 0 ? t("Administration is allowed from all networks") : t("Administration is restricted to these networks")}</Title>
-        <Textarea label={t("Allowed networks")} value={text} onChange={(e) => edit(e.currentTarget.value)} readOnly={readOnly} autosize minRows={3} autoCapitalize="none" spellCheck={false}
+        <Textarea id={SETTING} label={t("Allowed networks")} value={text} onChange={(e) => edit(e.currentTarget.value)} readOnly={readOnly} autosize minRows={3} autoCapitalize="none" spellCheck={false}
           description={t("One per line, such as 10.0.0.0/8, 2001:db8::/32 or the network group @office. Leave empty to allow all networks.")} />
         <Group gap="sm">
           <Text size="sm" className="wrap">{t("Your IP address is {address}.", { address })}</Text>

@@ -169,15 +169,15 @@ function Orders({ tls }: { tls: Tls }) {
               </Alert>
             )}
             <ProblemAlert error={end.error} />
-            <Group><Button variant="default" loading={end.isPending} onClick={() => end.mutate()}>{t("Disable ACME")}</Button></Group>
+            <Group><Button id="tls.acme.agreed" variant="default" loading={end.isPending} onClick={() => end.mutate()}>{t("Disable ACME")}</Button></Group>
           </>
         ) : (
           <>
             <Text maw={640}>
               {t("An ACME CA such as Let’s Encrypt issues a certificate for the nodes’ host names, which is then renewed automatically. The nodes must be reachable from the Internet on port 443.")}
             </Text>
-            <TextInput label={t("ACME directory URL")} value={directory} onChange={(e) => setDirectory(e.currentTarget.value)} maw={640} />
-            <Checkbox label={t("I agree to the terms of service of this CA")} checked={agreed} onChange={(e) => setAgreed(e.currentTarget.checked)} />
+            <TextInput id="tls.acme.directory" label={t("ACME directory URL")} value={directory} onChange={(e) => setDirectory(e.currentTarget.value)} maw={640} />
+            <Checkbox id="tls.acme.agreed" label={t("I agree to the terms of service of this CA")} checked={agreed} onChange={(e) => setAgreed(e.currentTarget.checked)} />
             <ProblemAlert error={begin.error} />
             <Group><Button disabled={!agreed || !directory.trim()} loading={begin.isPending} onClick={() => begin.mutate()}>{t("Enable ACME")}</Button></Group>
           </>

@@ -45,7 +45,7 @@ function Asked({ asked }: { asked: boolean }) {
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
-        <Switch label={t("Request client certificates")} checked={asked} disabled={!rights.full || set.isPending} onChange={(e) => set.mutate(e.currentTarget.checked)}
+        <Switch id="auth.certificates.ask" label={t("Request client certificates")} checked={asked} disabled={!rights.full || set.isPending} onChange={(e) => set.mutate(e.currentTarget.checked)}
           description={t("Applies to IMAP, POP3, SMTP submission and LDAP, but not to browsers. Clients without a certificate sign in as before.")} />
         <ProblemAlert error={set.error} />
       </Stack>
@@ -62,7 +62,7 @@ function Authorities({ all }: { all: Found }) {
     <Stack gap="xs">
       <Group justify="space-between">
         <Title order={2} size="h4">{t("Trusted CAs")}</Title>
-        {rights.full && <Button variant="default" onClick={() => setAdding(true)}>{t("Add a trusted CA")}</Button>}
+        {rights.full && <Button id="auth.certificates.authorities" variant="default" onClick={() => setAdding(true)}>{t("Add a trusted CA")}</Button>}
       </Group>
       <Text size="sm" maw={640}>{t("A client certificate issued by one of these certificate authorities (CAs) authenticates the user whose email address or UPN it contains.")}</Text>
       {all.authorities.length === 0 ? (

@@ -36,7 +36,7 @@ export function SettingsPage() {
       </Group>
       <Loaded query={settings}>
         {(all) => (
-          <Stack maw={900}>
+          <Stack>
             {SECTIONS.map((section) => (
               <SettingsForm key={section.title} title={section.title} settings={settingsOf(section, all)} filter={filter} withNames
                 aside={<Anchor component={Link} to={section.at} size="sm">{wayTo(section.at)}</Anchor>} />

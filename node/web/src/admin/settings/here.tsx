@@ -12,7 +12,7 @@ import { settingsOf, useSettings } from "./setting";
 export function SettingsHere({ path }: { path: string }) {
   useFocusFromHash();
   const sections = SECTIONS.filter((section) => section.at === path && !section.own);
-  return useRights().read && sections.length > 0 && <Box mt="xl" maw={900}><Sections key={path} sections={sections} /></Box>;
+  return useRights().read && sections.length > 0 && <Box mt="xl"><Sections key={path} sections={sections} /></Box>;
 }
 
 function Sections({ sections }: { sections: Section[] }) {

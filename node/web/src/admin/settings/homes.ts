@@ -122,7 +122,7 @@ export const SECTIONS: Section[] = [
     "auth.certificates.ask": [t("Request client certificates"), t("Mail and address book clients can then sign in with a TLS certificate (SASL EXTERNAL).")],
     "auth.certificates.authorities": t("Trusted CAs for client certificates"),
   } },
-  { at: "/admin-access", title: t("Admin access"), own: true, settings: { "admin.networks": t("Networks from which administration is allowed") } },
+  { at: "/admin-access", title: t("Admin access"), own: true, settings: { "admin.networks": [t("Networks from which administration is allowed"), t("If the list is empty, administration is allowed from anywhere. Webmail and mail clients are not restricted.")] } },
   { at: "/cluster", title: t("Replication and mailbox moves"), settings: {
     "cluster.replicas": [t("Replicas per new store"), ""],
     "cluster.replace_after_seconds": [t("Replace an unreachable node after"), t("The node’s replicas are reassigned to another node.")],
