@@ -40,6 +40,8 @@ export const contrast: CSSVariablesResolver = () => ({
     "--mantine-color-placeholder": "#666d74",
     "--mantine-color-error": "#c92a2a",
     "--mantine-color-red-text": "#c92a2a",
+    "--mantine-color-green-light-color": "#1e6b2e",
+    "--mantine-color-yellow-light-color": "#7a4f00",
     "--mantine-color-red-filled": "#c92a2a",
   },
   dark: {
