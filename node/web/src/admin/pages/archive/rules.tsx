@@ -55,7 +55,7 @@ export function ArchiveRulesPage() {
                 <Listing label={t("Retention rules")} rows={all} rowKey={(one) => all.indexOf(one)} onOpen={full ? (one) => setRetention({ one }) : undefined}
                   columns={[
                     { title: t("Applies to"), cell: mailInWords },
-                    { title: t("Retention period"), cell: (one) => (one.days ? plural(one.days, "{n} day", "{n} days") : t("Unlimited")) },
+                    { title: t("Retention period"), cell: (one) => (one.days ? plural(one.days, "{n} day", "{n} days", { n: String(one.days) }) : t("Unlimited")) },
                   ]} />
               )}
             </Section>

@@ -55,7 +55,7 @@ export function VolumesPage() {
               { title: t("Messages"), cell: (one) => one.messages },
               { title: t("Size"), cell: (one) => bytes(one.bytes) },
               { title: t("Deleted by retention"), cell: (one) => one.erased },
-              { title: t("Seal"), cell: (one) => one.problem ? <Text c="red" size="sm">{sentence(one.problem)}</Text> : one.seal ? t("At record {number}", { number: one.seal.number }) : t("None yet") },
+              { title: t("Seal"), cell: (one) => one.problem ? <Text c="red" size="sm">{sentence(one.problem)}</Text> : one.seal ? t("At record {number}", { number: String(one.seal.number) }) : t("None yet") },
             ]} />
         )}
       </Loaded>
