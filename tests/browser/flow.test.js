@@ -73,7 +73,8 @@ async function inspect(name) {
   await assertAccessible(page);
   await shot(page, `flow-${name}`);
   await page.setViewportSize(PHONE);
-  await page.getByRole("button", { name: "Menu", exact: true, includeHidden: true }).waitFor();
+  // The phone layout is complete when cards have replaced the table and the menu has slid away.
+  await page.waitForFunction(() => !document.querySelector("main table") && document.querySelector("main h1").getBoundingClientRect().left < 32);
   await assertFits(page);
   await shot(page, `flow-${name}-phone`);
   await page.setViewportSize(DESK);
@@ -124,16 +125,18 @@ test("selected messages are retried, and all matches of a search are deleted fro
   }
   await go(page, "Queue");
   await page.getByRole("row", { name: /Angebot für März/ }).getByText("closed for maintenance").waitFor();
-  await inspect("queue");
 
   await search("FÜR MÄRZ");
   await button("Select 1 message").waitFor();
   await page.getByRole("checkbox", { name: "Select Angebot für März" }).check();
+  await inspect("queue");
   const [{ due }] = await queue();
   await button("Retry selected").click();
+  await inspect("queue-confirm");
   await button("Retry now").click();
   await page.getByText("A retry was scheduled for 1 message.").waitFor();
   assert.notEqual((await queue())[0].due, due);
+  await inspect("queue-result");
   await closeDialog();
 
   await search("bob@");
@@ -143,12 +146,10 @@ test("selected messages are retried, and all matches of a search are deleted fro
   assert.equal((await queue()).length, SPAM_COUNT + 1);
   await button("Delete selected").click();
   await page.getByRole("dialog", { name: `Delete ${SPAM_COUNT} messages?` }).waitFor();
-  await inspect("queue-confirm");
   // A message that arrives after the selection was made must survive.
   assert.match(await send("bob@example.test", "carla@honest.test", "Sorry"), /^250/);
   await button("Delete").click();
   await page.getByText(`${SPAM_COUNT} messages were deleted.`).waitFor();
-  await inspect("queue-deleted");
   assert.deepEqual((await queue()).map((entry) => entry.sender), ["anna@example.test", "bob@example.test"]);
   await closeDialog();
   await button("Sorry").click();
