@@ -25,7 +25,7 @@ const COLUMNS: SortColumn<Entry, (entry: Entry) => string | number>[] = [
   { title: t("Subject"), cell: subjectOf, by: subjectOf },
   { title: t("From"), cell: (entry) => entry.sender || t("delivery report"), by: (entry) => entry.sender },
   { title: t("To"), cell: summary, by: summary },
-  { title: t("Last error"), cell: (entry) => <Text size="sm" lineClamp={3}>{lastError(entry) || "—"}</Text>, by: lastError },
+  { title: t("Last error"), cell: (entry) => <Text size="sm" lineClamp={6}>{lastError(entry) || "—"}</Text>, by: lastError },
   { title: t("Accepted"), cell: (entry) => when(entry.accepted), by: (entry) => entry.accepted },
   { title: t("Next attempt"), cell: (entry) => when(entry.due), by: (entry) => entry.due },
 ];
