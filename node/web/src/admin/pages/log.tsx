@@ -75,7 +75,7 @@ export function LogPage() {
               columns={[
                 { title: t("Time"), cell: ({ line }) => <Text span inherit style={{ whiteSpace: "nowrap" }}>{when(line.at)}</Text> },
                 { title: t("Node"), cell: ({ line }) => <Text span inherit style={{ whiteSpace: "nowrap" }}>{line.node}</Text> },
-                { title: t("Category"), cell: ({ line }) => <Badge variant="light" miw="max-content" color={COLORS[line.level] ?? "gray"}>{line.category}</Badge> },
+                { title: t("Category"), cell: ({ line }) => <Badge variant="dot" miw="max-content" color={COLORS[line.level] ?? "gray"}>{line.category}</Badge> },
                 { title: t("Message|log"), cell: ({ line }) => line.text },
               ]} />
           </>

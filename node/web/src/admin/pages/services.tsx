@@ -83,7 +83,7 @@ export function ServicesPage() {
 }
 
 function State({ service }: { service: Service }) {
-  const badge = (color: string, text: string) => <Badge color={color} variant="light" miw="max-content">{text}</Badge>;
+  const badge = (color: string, text: string) => <Badge color={color} variant="dot" miw="max-content">{text}</Badge>;
   if (service.unbound.length > 0) return badge("red", service.addresses.length > 0 ? t("Partly listening") : t("Not listening"));
   return service.addresses.length > 0 ? badge("green", t("Listening")) : badge("gray", t("Turned off"));
 }
