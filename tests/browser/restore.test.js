@@ -79,6 +79,6 @@ test("a plan is made, runs, and gives a message back", async () => {
   await plan.getByRole("alert").first().waitFor();
   await assertFits(page);
   await page.goto(`${url}/admin/`);
-  await page.getByRole("alert").filter({ hasText: "Nightly" }).first().waitFor();
+  await page.getByRole("region", { name: "Health", exact: true }).getByText(/Nightly/).first().waitFor();
   await finish(tab);
 });
