@@ -32,7 +32,7 @@ export function SupportPage() {
         <Contents title={t("The bundle contains")} items={INCLUDED} />
         <Contents title={t("The bundle does not contain")} items={EXCLUDED} />
       </SimpleGrid>
-      <Text maw={640}>{t("Log entries and settings include user names, email addresses, host names and IP addresses. Review the files before you share them. Each download is recorded in the audit log.")}</Text>
+      <Text maw={640}>{t("Log entries and settings include user names, email addresses, host names and IP addresses, and can include folder names and archive search terms. Review the files before you share them. Each download is recorded in the audit log.")}</Text>
       <Text role="status" fw={600} className="wrap">{download.isSuccess && t("The support bundle {name} was created.", { name: download.data })}</Text>
     </Page>
   );
