@@ -49,13 +49,25 @@ async function assertServed(name) {
   assert.equal((await callFrom("127.0.0.1", "GET", "session")).names, `DNS:${name}`);
 }
 
+/** Changes the window size, and waits until the menu has slid in or out. */
+async function resize(size) {
+  await page.setViewportSize(size);
+  await page.evaluate(async () => {
+    await new Promise(requestAnimationFrame);
+    await Promise.allSettled(document.getAnimations().filter((one) => one instanceof CSSTransition).map((one) => one.finished));
+  });
+}
+
 async function assertUsable(name) {
   await assertAccessible(page);
   await shot(page, name);
-  await page.setViewportSize(PHONE);
-  await assertFits(page);
-  await shot(page, `${name}-phone`);
-  await page.setViewportSize(DESK);
+  await resize(PHONE);
+  try {
+    await shot(page, `${name}-phone`);
+    await assertFits(page);
+  } finally {
+    await resize(DESK);
+  }
 }
 
 async function chooseFile(label, name) {
@@ -99,8 +111,8 @@ test("an administrator outside the networks is told why the admin pages are miss
     await assertUsable("admin-access-outside");
   } finally {
     await restrict("");
+    await page.reload();
   }
-  await page.reload();
   await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
 });
 
