@@ -5,8 +5,7 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { type ComponentProps, type ReactElement, useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { when } from "../../../shared/format";
-import { t } from "../../../shared/language";
+import { locale, t } from "../../../shared/language";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { useRights } from "../../../shared/session";
 import { Sortable } from "../../parts/sortable";
@@ -84,11 +83,16 @@ function Protocol({ connection }: { connection: Connection }): ReactElement {
   );
 }
 
+/** Omits the year and the seconds, so that a row fits on one line. */
+function shortTime(milliseconds: number): string {
+  return new Date(milliseconds).toLocaleString(locale, { month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
+}
+
 function Since({ connection: { since, expires } }: { connection: Connection }): ReactElement {
   return (
     <>
-      {since ? when(since) : "—"}
-      {expires ? <Text size="xs" c="dimmed">{t("Expires by {time}", { time: when(expires) })}</Text> : null}
+      {since ? shortTime(since) : "—"}
+      {expires ? <Text size="xs" c="dimmed">{t("Expires by {time}", { time: shortTime(expires) })}</Text> : null}
     </>
   );
 }

@@ -15,7 +15,7 @@ function consequence({ kind, current, protocol, address, user_name: user }: Conn
   const values = { protocol, address: address ?? "—", user: user ?? "—" };
   if (current) return t("This is your own session. You will be signed out.");
   if (kind === "web_session") return t("The web session of {user} from {address} ends on all nodes. The user can sign in again.", values);
-  return t("The {protocol} connection from {address} is closed after its current command. Most clients reconnect automatically.", values);
+  return t("The {protocol} connection from {address} will be closed. No accepted message is lost. Most clients reconnect automatically.", values);
 }
 
 export function DisconnectDialog({ connection, onDone, onClose }: { connection: Connection; onDone: (outcome: Outcome) => void; onClose: () => void }): ReactElement {
