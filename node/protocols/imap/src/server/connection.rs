@@ -125,9 +125,11 @@ impl ImapConnection {
     }
 
     /// Flushes pending output and closes the connection.
-    pub(super) async fn close(&mut self) {
+    pub(super) async fn close(mut self) {
         let _ = self.out.flush().await;
         self.folder_watch = None;
+        // The session has ended, although the socket lingers until the client closes it.
+        drop(self.registered);
         self.out.stream.close().await;
     }
 

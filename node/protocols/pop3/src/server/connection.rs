@@ -110,13 +110,15 @@ impl Pop3Connection {
     }
 
     /// Releases the lock, flushes pending output and closes the connection.
-    pub(super) async fn close(&mut self) {
+    pub(super) async fn close(mut self) {
         // The lock is released first, so that a client that reconnects immediately is not blocked
         // by its own lock.
         if let Some(authenticated) = self.authenticated.take() {
             authenticated.lock.release().await;
         }
         let _ = self.out.flush().await;
+        // The session has ended, although the socket lingers until the client closes it.
+        drop(self.registered);
         self.out.stream.close().await;
     }
 
