@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -210,18 +210,25 @@ test("every tab is accessible, fits a phone and has Save in sight", async () => 
   await openUser(user, "sessions");
   await page.getByRole("tabpanel").getByRole("row").nth(1).waitFor();
   await other.close();
-  for (const name of await page.getByRole("tablist", { name: "User settings" }).getByRole("tab").allInnerTexts()) {
-    await page.setViewportSize(DESK);
+  const names = await page.getByRole("tablist", { name: "User settings" }).getByRole("tab").allInnerTexts();
+  const show = async (name) => {
     await openTab(name);
     await page.getByRole("tabpanel", { name, exact: true }).waitFor();
     await loaded(page);
+  };
+  for (const name of names) {
+    await show(name);
     await assertAccessible(page);
     await shot(page, `user-tab-${name}`);
-    await page.setViewportSize(PHONE);
-    await page.locator('[role="tablist"][aria-label="User settings"][aria-orientation="horizontal"]').waitFor();
+  }
+  // The page is loaded again, because the layout animates a change of the window's size.
+  await page.setViewportSize(PHONE);
+  await openUser(user, "account");
+  await shot(page, "user-phone");
+  for (const name of names) {
+    await show(name);
     await assertFits(page);
     const { y, height } = await button("Save").boundingBox();
     assert.ok(y >= 0 && y + height <= PHONE.height, `Save is out of sight on the tab ${name}`);
   }
-  await shot(page, "user-phone");
 });

@@ -148,7 +148,7 @@ function UserTabs({ user }: { user: User }) {
   const open = (tab: string | null) =>
     void navigate({ to: "/users/$id", params: { id: user.id }, search: { tab: tab ?? undefined }, replace: true, resetScroll: false, ignoreBlocker: true });
   return (
-    <Tabs value={current} onChange={open} orientation={phone ? "horizontal" : "vertical"} variant="pills" keepMounted keepMountedMode="display-none">
+    <Tabs value={current} onChange={open} orientation={phone ? "horizontal" : "vertical"} variant="pills" styles={{ tabLabel: { textAlign: "start" } }} keepMounted keepMountedMode="display-none">
       <Tabs.List aria-label={t("User settings")} flex="none" mb={phone ? "md" : 0} me={phone ? 0 : "lg"}>
         {tabs.map((tab) => <Tabs.Tab key={tab.id} value={tab.id}>{tab.label}</Tabs.Tab>)}
       </Tabs.List>
