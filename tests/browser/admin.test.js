@@ -201,13 +201,13 @@ test("Save and Enter store every tab of the user page, and a refusal keeps the i
   await form.locator("input[type=file]").setInputFiles({ name: "gerd.png", mimeType: "image/png", buffer: PICTURE });
   await form.getByRole("button", { name: "Remove the photo" }).waitFor();
   await form.getByRole("button", { name: "Save", exact: true }).click();
-  await page.getByRole("button", { name: "Save policy" }).click();
   await form.getByRole("alert").getByText(/at least 10 characters/i).waitFor();
   await openTab("Sign-in");
   assert.equal(await password.inputValue(), "short");
   await shot(page, "user-sign-on-refused");
   await password.fill("a third password 3");
   await password.press("Enter");
+  await page.getByRole("button", { name: "Save policy" }).click();
   await form.getByText("All changes have been saved.").waitFor();
   const [user, leaver, folders, keeping] = await Promise.all(["", "/leaver-mail", "/folders", "/keeping"].map((part) => callApi(tab, "GET", path + part)));
   assert.deepEqual([user.description, user.enabled, leaver.mail, folders.deputies.length, keeping.set.trash], ["has left", false, "forward", 1, 14]);
@@ -505,7 +505,7 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
     await signOn(other.page, URL, name, "a test password 5");
     await other.page.getByText("You are signed in as").waitFor();
     const links = await other.page.getByRole("navigation").getByRole("link").allInnerTexts();
-    const expected = rights === "none" ? ["Dashboard", "Open webmail"] : ["Dashboard", "Accounts", "Mail flow", "Webmail", "Open webmail"];
+    const expected = rights === "none" ? ["Dashboard", "Open webmail"] : ["Dashboard", "Accounts", "Mail flow", "Webmail", "System", "Open webmail"];
     assert.deepEqual(links, expected);
     if (rights !== "none") {
       await go(other.page, "Domains");
