@@ -166,13 +166,15 @@ pub(crate) fn find_modifiable(
     Ok(account)
 }
 
-/// Fails if membership in the group confers higher rights than the caller has.
+/// Fails if membership in the group confers higher rights than the caller has, or delivers mail
+/// that is addressed to an administrator with such rights.
 pub(crate) fn check_can_add_member(
     context: &HttpContext,
     caller: &Caller,
     group: &Account,
 ) -> Result<(), Problem> {
-    caller.check_can_modify(group, effective_rights(context, group))
+    caller.check_can_modify(group, effective_rights(context, group))?;
+    escalation::check_no_mail_interception(context, caller, group)
 }
 
 pub(crate) const fn kind_name(kind: &AccountKind) -> &'static str {

@@ -310,6 +310,13 @@ async fn domain_admin_cannot_intercept_mail_of_higher_admins() {
     let office = format!("/api/v1/aliases/{office}");
     let response = clerk.send("PUT", &office, Some(alias("boss"))).await;
     assert_eq!(response.status, StatusCode::FORBIDDEN, "{}", response.text());
+    let copies = json!({"name": "copies", "domain": branch, "addresses": ["boss"]});
+    let copies = id(&mut full, "groups", copies).await;
+    let template = json!({"name": "assistant", "domain": branch, "groups": [copies]});
+    let template = id(&mut full, "templates", template).await;
+    let response = create(&mut clerk, "users", json!({"name": "z", "template": template})).await;
+    assert_eq!(response.status, StatusCode::FORBIDDEN, "{}", response.text());
+    assert!(response.text().contains("boss@branch.test belongs to"), "{}", response.text());
     let found = full.get("/api/v1/resolve?address=boss@branch.test").await;
     assert!(!found.text().contains("clerk"), "{}", found.text());
 }
