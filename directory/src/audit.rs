@@ -15,9 +15,9 @@ pub(crate) fn kind_name(account: &Account) -> &'static str {
 fn describe_rights(rights: Rights) -> &'static str {
     match rights {
         Rights::None => "none",
-        Rights::OwnDomain => "own domain",
-        Rights::ReadOnly => "everything, reading only",
-        Rights::Full => "everything",
+        Rights::OwnDomain => "domain administrator",
+        Rights::ReadOnly => "read-only administrator",
+        Rights::Full => "full administrator",
     }
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn describe_changes(a: &Account, b: &Account) -> String {
     }
     match (&a.kind, &b.kind) {
         (AccountKind::User(a), AccountKind::User(b)) => {
-            push_if_changed(&mut out, "person", &a.person, &b.person);
+            push_if_changed(&mut out, "contact details", &a.person, &b.person);
             push_if_changed(&mut out, "principals", &a.principals, &b.principals);
             push_if_changed(&mut out, "login names", &a.login_names, &b.login_names);
             push_if_changed(&mut out, "password", &a.password, &b.password);
@@ -69,7 +69,7 @@ pub(crate) fn describe_changes(a: &Account, b: &Account) -> String {
                 ));
             }
             push_if_changed(&mut out, "quota", &a.quota_bytes, &b.quota_bytes);
-            push_if_changed(&mut out, "quota of items", &a.quota_items, &b.quota_items);
+            push_if_changed(&mut out, "item quota", &a.quota_items, &b.quota_items);
             push_if_changed(&mut out, "store", &a.store, &b.store);
         }
         (AccountKind::Group(a), AccountKind::Group(b)) => {
@@ -87,7 +87,7 @@ pub(crate) fn describe_changes(a: &Account, b: &Account) -> String {
         (AccountKind::Alias(a), AccountKind::Alias(b)) if a.targets != b.targets => {
             out.push(format!("targets {}", format_list(&b.targets)));
         }
-        (a, b) => push_if_changed(&mut out, "person", a, b),
+        (a, b) => push_if_changed(&mut out, "contact details", a, b),
     }
     out.join(", ")
 }

@@ -41,7 +41,8 @@ pub(crate) use bayes::read_bayes_table;
 pub(crate) use validate::validate_account as check_account;
 
 use crate::{
-    AuditEntry, Change, ChangeOutcome, ChangeRefusedError, Proposal, shared_index::SharedIndex,
+    Actor, AuditEntry, Change, ChangeOutcome, ChangeRefusedError, Proposal,
+    shared_index::SharedIndex,
 };
 use context::{CommandContext, CommandEffect, CommandError, CommandResult};
 use ephemerals::PURGE_BATCH_SIZE;
@@ -230,7 +231,7 @@ impl CommandContext<'_> {
             if !from_sync {
                 return Err(ChangeRefusedError::LastAdministrator.into());
             }
-            self.audit("no full administrator is left who may sign on");
+            self.audit("no full administrator can sign in");
         }
         self.write_audit()
     }
@@ -305,10 +306,21 @@ impl CommandContext<'_> {
         }
     }
 
+    /// Returns the actor's name for the server log, or its ID if the account cannot be read.
+    fn actor_name(&self) -> String {
+        match &self.actor {
+            Actor::System(reason) => reason.clone(),
+            Actor::Account(id) => match rows::account(self.db, *id) {
+                Ok(Some(account)) => account.name,
+                Ok(None) | Err(_) => id.0.to_string(),
+            },
+        }
+    }
+
     fn write_audit(&mut self) -> CommandResult<()> {
         for text in std::mem::take(&mut self.effect.audit_entries) {
             let text: String = text.chars().flat_map(escape_control).take(2_000).collect();
-            tracing::info!(target: "config", actor = ?self.actor, "{text}");
+            tracing::info!(target: "config", actor = self.actor_name(), "{text}");
             let entry = AuditEntry { sequence: 0, at: self.at, actor: self.actor.clone(), text };
             self.db
                 .prepare_cached("insert into audit (data) values (?)")?

@@ -217,7 +217,7 @@ impl CommandContext<'_> {
         let label =
             format!("{} {}", audit::kind_name(&account), qualified_name(self.db, &account)?);
         match before {
-            None => self.audit(format!("made {label}")),
+            None => self.audit(format!("created {label}")),
             Some(before) => self
                 .audit(format!("changed {label}: {}", audit::describe_changes(before, &account))),
         }

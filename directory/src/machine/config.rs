@@ -27,7 +27,7 @@ impl CommandContext<'_> {
         match change.value {
             None => {
                 self.db.execute("delete from setting where name = ?", [&change.name])?;
-                self.audit(format!("set {} back to its default {}", change.name, spec.default));
+                self.audit(format!("reset {} to its default {}", change.name, spec.default));
             }
             Some(value) => {
                 let value = spec.validate(&value).map_err(ChangeRefusedError::Invalid)?;
@@ -61,8 +61,8 @@ impl CommandContext<'_> {
             .into());
         }
         let before = rows::source(self.db, source.id)?;
-        let verb = if before.is_some() { "changed" } else { "made" };
-        self.audit(format!("{verb} source {}", source.name));
+        let verb = if before.is_some() { "changed" } else { "created" };
+        self.audit(format!("{verb} directory connection {}", source.name));
         self.effect.configuration = true;
         Ok(rows::put(self.db, "source", source.id.0.as_bytes(), &source)?)
     }
@@ -79,7 +79,7 @@ impl CommandContext<'_> {
         self.db.execute("delete from source where id = ?", [id.0.as_bytes()])?;
         self.drop_documents(crate::DocumentSpace::is_keyed_by_source, id.0.as_bytes())?;
         self.effect.configuration = true;
-        self.audit(format!("removed source {}", source.name));
+        self.audit(format!("removed directory connection {}", source.name));
         Ok(())
     }
 

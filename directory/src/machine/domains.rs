@@ -49,7 +49,7 @@ impl CommandContext<'_> {
         self.effect.domains = true;
         self.effect.claims_released = true;
         self.audit(match &before {
-            None => format!("made domain {}", domain.name),
+            None => format!("created domain {}", domain.name),
             Some(old) if old.name != domain.name => {
                 format!("renamed domain {} to {}", old.name, domain.name)
             }

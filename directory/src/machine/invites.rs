@@ -80,7 +80,7 @@ impl CommandContext<'_> {
         }
         if !invite.revoked {
             invite.revoked = true;
-            self.audit("took an invitation back");
+            self.audit("revoked an invitation");
             self.write_invite(&invite)?;
         }
         Ok(())
@@ -142,7 +142,7 @@ impl CommandContext<'_> {
         invite.used = Some(InviteUse { node: node.id, store, key, at: self.at });
         self.write_invite(&invite)?;
         self.audit(format!(
-            "{} joined as node {} at site {}, home of store {}",
+            "{} joined as node {} at site {} and is the home node of store {}",
             node.host, node.id, node.site, store.0
         ));
         self.effect.joined = Some(JoinedNode { node: node.id, store });

@@ -68,7 +68,7 @@ impl CommandContext<'_> {
         (request.state, request.created, request.changed) = (MoveState::Queued, self.at, self.at);
         request.by = self.actor.clone();
         let (from, to) = (request.from.0, request.to.0);
-        self.audit(format!("the mailbox of {label} is to move from store {from} to store {to}"));
+        self.audit(format!("queued a mailbox move for {label} from store {from} to store {to}"));
         self.write_move(&request)
     }
 
@@ -123,7 +123,7 @@ impl CommandContext<'_> {
                 _ => String::new(),
             };
             self.audit(format!(
-                "the move of the mailbox of {label} to store {} is {}{reason}",
+                "the mailbox move of {label} to store {} is {}{reason}",
                 item.to.0,
                 state.as_str()
             ));

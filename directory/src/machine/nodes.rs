@@ -164,7 +164,7 @@ impl CommandContext<'_> {
             return Ok(());
         }
         self.audit(format!(
-            "node {id} runs version {} (level {level}) and is reached at {}",
+            "node {id} runs version {} (feature level {level}) and listens on {}",
             node.version,
             node.links.join(", ")
         ));
@@ -182,7 +182,7 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::BadName(to).into());
         }
         if node.site != to {
-            self.audit(format!("node {id} moves from site {} to site {to}", node.site));
+            self.audit(format!("moved node {id} from site {} to site {to}", node.site));
             node.site = to;
             self.write_node(&node)?;
         }
@@ -197,7 +197,7 @@ impl CommandContext<'_> {
         }
         let state_name = match state {
             MembershipState::Active => "active",
-            MembershipState::Draining => "being emptied",
+            MembershipState::Draining => "draining",
             MembershipState::Removed => {
                 return Err(invalid(
                     "a node cannot be removed by changing its state; use the \
@@ -253,7 +253,7 @@ impl CommandContext<'_> {
             self.migrate_name_claims()?;
         }
         self.effect.configuration = true;
-        self.audit(format!("the cluster agrees on level {level}"));
+        self.audit(format!("raised the cluster's feature level to {level}"));
         Ok(())
     }
 
@@ -305,7 +305,7 @@ impl CommandContext<'_> {
         node.state = MembershipState::Removed;
         node.removed = Some(self.at);
         self.write_node(&node)?;
-        self.audit(format!("removed node {id} ({}) for ever", node.host));
+        self.audit(format!("permanently removed node {id} ({})", node.host));
         for (store, number) in lost {
             self.audit(format!("store {} was lost with {number} mailboxes", store.0));
             self.reassign_lost_mailboxes(store)?;

@@ -71,11 +71,11 @@ impl CommandContext<'_> {
         }
         let id = store.id.0;
         if before.is_some_and(|before| before.retired && !store.retired) {
-            self.audit(format!("store {id} is in use again"));
+            self.audit(format!("reactivated store {id}"));
         }
         let replicas: Vec<String> = store.replicas.iter().map(u64::to_string).collect();
         self.audit(format!(
-            "store {id} has its home on node {}, replicas on {}, {} wanted",
+            "store {id} has home node {}, replicas on nodes {} and a replica target of {}",
             store.home,
             replicas.join(", "),
             store.wanted
@@ -95,7 +95,7 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::StoreInUse(text).into());
         }
         store.retired = true;
-        self.audit(format!("store {} is taken out of use", id.0));
+        self.audit(format!("retired store {}", id.0));
         self.write_store(&store)
     }
 

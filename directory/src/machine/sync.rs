@@ -56,8 +56,8 @@ impl CommandContext<'_> {
         }
         if source.problem != before.problem {
             self.audit(match source.problem.is_empty() {
-                true => format!("source {} works again", source.name),
-                false => format!("source {}: {}", source.name, source.problem),
+                true => format!("directory connection {} has recovered", source.name),
+                false => format!("directory connection {}: {}", source.name, source.problem),
             });
         }
         Ok(())
@@ -419,7 +419,7 @@ impl CommandContext<'_> {
                 self.db.prepare_cached(sql)?.execute([id.0.as_bytes()])?;
                 self.effect.configuration = true;
                 self.audit(format!(
-                    "mapped account {} has all that its source says again",
+                    "resolved the conflicts of synchronised account {}",
                     incoming.name
                 ));
             }
@@ -429,7 +429,7 @@ impl CommandContext<'_> {
         if known != collision.problems {
             self.effect.configuration = true;
             self.audit(format!(
-                "mapped account {}: {}",
+                "synchronised account {}: {}",
                 incoming.name,
                 collision.problems.join("; ")
             ));
