@@ -110,6 +110,8 @@ test("a user can be added, found, changed and removed", async () => {
   const { page } = tab;
   const name = `anna-${RUN}`;
   await go(page, "Users");
+  await page.getByRole("row").nth(1).waitFor();
+  await shot(page, "users");
   await page.getByRole("button", { name: "Add a user" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByLabel("Username").fill(name);
@@ -126,7 +128,6 @@ test("a user can be added, found, changed and removed", async () => {
   await dialog.waitFor({ state: "hidden" });
   await search(page, name);
   await page.getByRole("button", { name: "Anna Adler" }).waitFor();
-  await shot(page, "users");
   const idle = page.getByRole("checkbox", { name: "No sign-in for 90 days" });
   await idle.check();
   await page.getByText("Nothing matches").waitFor();
