@@ -175,6 +175,31 @@ test("an administrator sees and ends what a user signs on with", async () => {
   await finish(tab);
 });
 
+test("an administrator turns off the second factor of a user who has lost the authenticator", async () => {
+  const user = await account("chen");
+  await user.page.getByRole("button", { name: "Turn on" }).click();
+  const dialog = user.page.getByRole("dialog", { name: "Set up two-factor authentication" });
+  await dialog.getByLabel("Your password").fill(PASSWORD);
+  await dialog.getByRole("button", { name: "Continue" }).click();
+  await dialog.getByLabel("Verification code").fill(codeOf(await dialog.getByLabel("Key", { exact: true }).innerText()));
+  await dialog.getByRole("button", { name: "Turn on" }).click();
+  await user.page.getByRole("dialog", { name: "Two-factor authentication is on" }).waitFor();
+  await finish(user);
+
+  const tab = await open(browser, URL);
+  const { page } = tab;
+  await signOn(page, URL, ADMIN, PASSWORD);
+  await go(page, "Users");
+  await page.getByRole("button", { name: "Chen" }).click();
+  await page.getByRole("tab", { name: "Sign-in" }).click();
+  await page.getByRole("button", { name: "Turn off" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Turn off" }).click();
+  await page.getByText("Not enabled. Only the user can enable it.").waitFor();
+  await finish(tab);
+  // The password alone is sufficient again.
+  await finish(await account("chen"));
+});
+
 test("whoever must choose a new password is asked for it at the sign-on", async () => {
   const tab = await open(browser, URL);
   const { page } = tab;

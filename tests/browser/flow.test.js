@@ -1,4 +1,4 @@
-// Message tracking and the queue: finding a lost message, and cleaning up after a compromised account.
+// The smart host, message tracking and the queue: finding a lost message, and cleaning up after a compromised account.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -21,7 +21,6 @@ before(async () => {
   page = tab.page;
   await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
   await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await api("PUT", "/relay", { host: "127.0.0.1", port: smartHost.address().port, tls: "none" });
 });
 
 after(async () => {
@@ -82,6 +81,22 @@ async function inspect(name) {
 
 const button = (name) => page.getByRole("button", { name, exact: true });
 const closeDialog = () => page.getByRole("dialog").getByRole("button", { name: "Close", exact: true }).last().click();
+
+test("a smart host is saved and tested", async () => {
+  await go(page, "Outbound mail");
+  // The first form is the smart host for all domains.
+  await page.getByRole("textbox", { name: "Server" }).first().fill("127.0.0.1");
+  await page.getByLabel("Port", { exact: true }).first().fill(String(smartHost.address().port));
+  await page.getByRole("combobox", { name: "Encryption" }).click();
+  await page.getByRole("option", { name: /^None \(local/ }).click();
+  await button("Save").first().click();
+  await page.getByLabel("External test recipient").fill("carla@honest.test");
+  await page.getByText("Saved", { exact: true }).waitFor();
+  await button("Test connection").click();
+  await page.getByText("The test failed").waitFor();
+  assert.match(await page.getByLabel("SMTP transcript").innerText(), /closed for maintenance/);
+  await assertAccessible(page);
+});
 
 test("a message is found by any part of an address or subject, within a date range", async () => {
   assert.match(await send("carla@honest.test", "anna@example.test", "Grüße aus Köln"), /^250/);

@@ -105,6 +105,15 @@ test("the port that is shown for a service accepts connections", async () => {
   await page.getByRole("heading", { name: "Access rules", level: 1 }).waitFor();
 });
 
+test("a node that is not an appliance shows its version and how to update it", async () => {
+  const [node] = (await api("get", "updates")).nodes;
+  await go(page, "Updates");
+  const row = page.getByRole("row").filter({ hasText: node.host });
+  await row.getByRole("cell", { name: node.running, exact: true }).waitFor();
+  assert.match(await row.innerText(), /not an appliance: install the new release/);
+  await assertAccessible(page);
+});
+
 test("a support bundle is downloaded and audited, and only by full administrators", async () => {
   await go(page, "Support bundle");
   const file = await download("Download support bundle");
