@@ -66,10 +66,12 @@ export function RelayForm(props: {
   without: string;
 }) {
   const relay = useQuery({ queryKey: ["relay", props.of], queryFn: props.load });
-  return <Loaded query={relay}>{(found) => <Form key={found.host} {...props} found={found} />}</Loaded>;
+  // Saving another host replaces the form, so the confirmation is kept here.
+  const [saved, setSaved] = useState(false);
+  return <Loaded query={relay}>{(found) => <Form key={found.host} {...props} found={found} saved={saved} onSaved={() => setSaved(true)} />}</Loaded>;
 }
 
-function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
+function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay; saved: boolean; onSaved: () => void }) {
   const queries = useQueryClient();
   const { found, readOnly } = props;
   const [input, setInput] = useState(serverInput(found));
@@ -78,6 +80,7 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
     mutationFn: (sent: Input) => props.save({ ...sent, host: sent.host?.trim(), user: sent.user?.trim() }),
     onSuccess: (saved, sent) => {
       setStored(sent);
+      props.onSaved();
       queries.setQueryData(["relay", props.of], saved);
     },
   });
@@ -91,7 +94,7 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
           data={DKIM} value={input.dkim} allowDeselect={false} readOnly={readOnly} onChange={(dkim) => setInput({ ...input, dkim: dkim as Input["dkim"] })} />
       )}
       <ProblemAlert error={save.error} />
-      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>{t("Save")}</Button>{save.isSuccess && !changed && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
+      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>{t("Save")}</Button>{props.saved && !changed && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
       {found.host && props.test && !readOnly && <Test test={props.test} />}
     </Stack>
   );
