@@ -16,6 +16,8 @@ type View = Schemas["SortingView"];
 /** Forwarding is stored as a first rule that forwards every message and lets the other rules run. The user sees it among the rules in webmail. */
 interface Parts {
   forwardTo: string[];
+  /** The name of the existing forwarding rule, which the user may have chosen. */
+  forwardingName?: string;
   rules: Rule[];
   away: Schemas["Away"];
 }
@@ -28,12 +30,12 @@ function isForwarding(rule: Rule): boolean {
 function split({ rules: { rules, away } }: View): Parts {
   const [first, ...others] = rules;
   if (!first || !isForwarding(first)) return { forwardTo: [], rules, away };
-  return { forwardTo: first.actions.flatMap((action) => (action.do === "forward" ? [action.with] : [])), rules: others, away };
+  return { forwardTo: first.actions.flatMap((action) => (action.do === "forward" ? [action.with] : [])), forwardingName: first.name, rules: others, away };
 }
 
-function join({ forwardTo, rules, away }: Parts): Schemas["UserRules"] {
+function join({ forwardTo, forwardingName = t("Forwarding"), rules, away }: Parts): Schemas["UserRules"] {
   const actions = forwardTo.map((address) => ({ do: "forward" as const, with: address }));
-  const forwarding: Rule = { name: t("Forwarding"), conditions: [], any: false, actions, go_on: true, disabled: false, even_junk: false };
+  const forwarding: Rule = { name: forwardingName, conditions: [], any: false, actions, go_on: true, disabled: false, even_junk: false };
   return { rules: forwardTo.length > 0 ? [forwarding, ...rules] : rules, away };
 }
 
