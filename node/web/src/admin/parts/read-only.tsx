@@ -6,7 +6,7 @@ import { said, t } from "../../shared/language";
 
 /** Says on every page when settings cannot be changed on this node. */
 export function ReadOnlyBanner() {
-  const writable = useQuery({ queryKey: [t("writable")], queryFn: () => api("get", "/cluster/writable"), refetchInterval: 5_000 });
+  const writable = useQuery({ queryKey: ["writable"], queryFn: () => api("get", "/cluster/writable"), refetchInterval: 5_000 });
   if (!writable.data || writable.data.settings_writable) return null;
   return (
     <Alert color="orange" variant="filled" autoContrast mb="md" role="alert" title={t("Settings are read-only on this node")} className="wrap">
