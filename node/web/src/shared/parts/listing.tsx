@@ -2,7 +2,7 @@ import { Card, Checkbox, Group, Pagination, Paper, Stack, Table, Text, UnstyledB
 import { useMediaQuery } from "@mantine/hooks";
 import type { ReactNode } from "react";
 
-import { t } from "../language";
+import { plural, t } from "../language";
 
 export interface Column<T> {
   title: string;
@@ -101,7 +101,7 @@ export function Pages(props: { total: number; size: number; page: number; onPage
   const pages = Math.ceil(props.total / props.size);
   return (
     <Group justify="space-between">
-      <Text size="sm" c="dimmed" role="status">{props.total === 1 ? "1 entry" : `${props.total} entries`}</Text>
+      <Text size="sm" c="dimmed" role="status">{plural(props.total, "{n} entry", "{n} entries")}</Text>
       {pages > 1 && (
         <Pagination
           total={pages}
