@@ -121,6 +121,27 @@ test("an administrator sets forwarding and out of office, and the user's rules s
   assert.deepEqual((await api("GET", rulesPath)).rules.rules.map((rule) => rule.name), ["Added meanwhile"]);
 });
 
+test("an administrator's save keeps the name of the forwarding rule and a rule that the user has just added", async () => {
+  const [user, colleague] = [await addUser("kai"), await addUser("lea")];
+  const rulesPath = `/users/${user.id}/rules`;
+  const names = async () => (await api("GET", rulesPath)).rules.rules.map((rule) => rule.name);
+  const forwarding = { name: "To Lea", go_on: true, actions: [{ do: "forward", with: colleague.mail }] };
+  const flag = (name) => ({ name, actions: [{ do: "flag" }] });
+  await api("PUT", rulesPath, { rules: [forwarding, flag("Old"), flag("Obsolete")] });
+  await openUser(user, "forwarding");
+  await button("Obsolete").click();
+  await button("Remove").click();
+  await page.getByRole("dialog").waitFor({ state: "hidden" });
+  assert.deepEqual(await names(), ["To Lea", "Old"]);
+
+  await button("Old").click();
+  await api("PUT", rulesPath, { rules: [forwarding, flag("Old"), flag("New")] });
+  await button("Remove").click();
+  await page.getByText("The rules have been changed since this page was loaded.").waitFor();
+  assert.deepEqual(await names(), ["To Lea", "Old", "New"]);
+  await button("Cancel").click();
+});
+
 test("input on any tab survives a change of tabs, and leaving the page asks first", async () => {
   const user = await addUser("gil");
   const groups = page.getByRole("link", { name: "Groups", exact: true });

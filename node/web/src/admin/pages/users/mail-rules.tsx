@@ -4,7 +4,7 @@ import { Fieldset, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { AwayFields, CustomScriptAlert, RuleList } from "../../../shared/account/sorting";
-import { api, type Schemas } from "../../../shared/api/client";
+import { api, Problem, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
@@ -40,11 +40,15 @@ function join({ forwardTo, forwardingName = t("Forwarding"), rules, away }: Part
 }
 
 /** Stores some parts. The others are read again first, because the user may have changed them in the meantime. */
-function useSaveParts(id: string) {
+function useSaveParts(id: string, shown: Parts) {
   const queries = useQueryClient();
   return useMutation({
     mutationFn: async (parts: Partial<Parts>) => {
       const current = split(await api("get", "/users/{id}/rules", { at: { id } }));
+      // The list is stored as a whole, so an outdated copy would undo the user's changes.
+      if (parts.rules && JSON.stringify(current.rules) !== JSON.stringify(shown.rules)) {
+        throw new Problem(409, "conflict", t("The rules have been changed since this page was loaded."), t("Reload the page and repeat your change."));
+      }
       return api("put", "/users/{id}/rules", { at: { id }, body: join({ ...current, ...parts }) });
     },
     onSuccess: (saved) => queries.setQueryData(["users", id, "rules"], saved),
@@ -60,8 +64,8 @@ function Form({ id, view }: { id: string; view: View }) {
   const stored = split(view);
   const [forwardTo, setForwardTo, forwardingChanged] = useDraft(stored.forwardTo.join(", "));
   const [away, setAway, awayChanged] = useDraft(stored.away);
-  const saveFields = useSaveParts(id);
-  const saveRules = useSaveParts(id);
+  const saveFields = useSaveParts(id, stored);
+  const saveRules = useSaveParts(id, stored);
   useSection(forwardingChanged || awayChanged, () => saveFields.mutateAsync({ ...(forwardingChanged && { forwardTo: lines(forwardTo) }), ...(awayChanged && { away }) }));
   return (
     <Stack gap="lg">
