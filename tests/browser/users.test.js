@@ -224,6 +224,19 @@ test("selected users are deleted together, and their mailboxes are retained", as
   assert.equal((await api("GET", `/retained-mailboxes?search=${RUN}`)).items.filter((one) => one.name.startsWith("temp-")).length, 2);
 });
 
+test("deleting all users on the last page shows the previous page", async () => {
+  for (let number = 0; number < 51; number++) await addUser(`paged-${number}`);
+  await page.goto(`${URL}/admin/users`);
+  await search("paged-");
+  await page.getByText("51 entries", { exact: true }).waitFor();
+  await button("page 2").click();
+  await page.locator('[aria-busy="false"] tbody tr:only-child').getByRole("checkbox").check();
+  await button("Delete selected").click();
+  await button("Delete user").click();
+  await page.getByText("50 entries", { exact: true }).waitFor();
+  await page.locator("tbody tr").nth(49).waitFor();
+});
+
 test("every tab is accessible, fits a phone and has Save in sight", async () => {
   const user = await addUser("jo", { password: PASSWORD, quota_bytes: 1 << 30 });
   const other = await browser.newContext({ ignoreHTTPSErrors: true });

@@ -164,6 +164,9 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
     queryFn: () => props.load({ search: wanted, domain: domain ?? undefined, offset: (page - 1) * SIZE, limit: SIZE, ...sorting }, filtered),
     placeholderData: keepPreviousData,
   });
+  // A deletion can empty the last page, and a list with one page has no pagination to leave it.
+  const lastPage = Math.max(1, Math.ceil((query.data?.total ?? 0) / SIZE));
+  if (query.isSuccess && !query.isFetching && !query.isPlaceholderData && page > lastPage) setPage(lastPage);
   // the rows of the search before stay until the new ones have come: nobody shall open one of them by mistake
   const old = search.trim() !== wanted || query.isPlaceholderData;
   // but the heading that sorts them keeps the focus: they are the same list
