@@ -1,6 +1,6 @@
 // The fields of a user that one request stores. The dialog for a new user and the user's page share them.
 
-import { NumberInput, Select, Stack, Switch, Text } from "@mantine/core";
+import { NumberInput, Select, Stack, Switch, Text, TextInput } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -9,7 +9,7 @@ import { bytes } from "../../../shared/format";
 import { plural, t } from "../../../shared/language";
 import { useSection } from "../../../shared/parts/form";
 import { RIGHTS, rightsLabel } from "../../../shared/session";
-import { AccountFields, type AccountForm, accountForm, accountInput, newAccount } from "../../parts/accounts";
+import { AccountFields, type AccountForm, accountForm, accountInput, newAccount, useDomains } from "../../parts/accounts";
 import { newPerson } from "../../parts/person";
 
 type User = Schemas["UserView"];
@@ -48,10 +48,17 @@ function profileOf(user: User): Profile {
   };
 }
 
+/** The first address of the list is the primary one. If only additional addresses were entered, the username stays primary. */
+function withPrimaryAddress(account: AccountForm): AccountForm {
+  const [primary, ...additional] = account.addresses.split("\n").map((line) => line.trim());
+  if (primary !== "" || additional.every((line) => line === "")) return account;
+  return { ...account, addresses: [...new Set([account.name.trim().toLowerCase(), ...additional])].join("\n") };
+}
+
 export function profileInput(profile: Profile): Schemas["UserInput"] {
   const scaled = (amount: Amount, unit: number) => (amount === "" ? null : Math.round(Number(amount) * unit));
   return {
-    ...accountInput(profile.account),
+    ...accountInput(withPrimaryAddress(profile.account)),
     person: profile.person,
     rights: profile.rights,
     quota_bytes: scaled(profile.quotaMib, MIB),
@@ -88,10 +95,19 @@ export function useProfileSection(user: User): ProfileForm {
 }
 
 export function NameFields({ form, user, readOnly }: { form: ProfileForm; user?: User; readOnly: boolean }) {
+  const { account } = form.profile;
+  const domain = useDomains().data?.find((one) => (account.domain ? one.id === account.domain : one.primary));
+  const [primary, ...additional] = account.addresses.split("\n");
+  const shown = { ...account, addresses: additional.join("\n") };
+  const set = (next: AccountForm, first = primary) => form.change({ account: { ...next, addresses: next.addresses ? `${first}\n${next.addresses}` : first } });
   return (
-    <AccountFields form={form.profile.account} set={(account) => form.change({ account })} before={user} error={form.error} readOnly={readOnly} nameLabel={t("Username")}
+    <AccountFields form={shown} set={set} before={user} error={form.error} readOnly={readOnly} nameLabel={t("Username")}
       nameHelp={user ? t("If you rename the user, the old address keeps working.") : t("This is also the part of the email address before the @.")}
-      withAddresses={t("One per line: a name in the same domain, or a full address. The first is the primary address.")} />
+      withAddresses={t("One per line: a name in the same domain, or a full address.")}>
+      <TextInput label={t("Primary address")} description={t("The user sends mail from this address. If it is empty, the username is used.")} value={primary} readOnly={readOnly}
+        placeholder={domain && account.name ? `${account.name}@${domain.name}` : undefined} onChange={(e) => set(shown, e.currentTarget.value)}
+        inputMode="email" autoCapitalize="none" spellCheck={false} />
+    </AccountFields>
   );
 }
 
