@@ -26,6 +26,10 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
           <Stack gap="lg">
             {kind !== "public" && <Paper withBorder p="md"><Deputies home={home} deputies={found.deputies} members={kind === "shared"} /></Paper>}
             <Paper withBorder p="md">
+              <Shares home={home} folder="0" shares={found.all} events title={t("Access to all folders, calendars and address books")} />
+              {kind === "person" && <Text size="xs" c="dimmed" mt="xs">{t("To grant Full Access to the mailbox, select “can manage”.")}</Text>}
+            </Paper>
+            <Paper withBorder p="md">
               <Stack>
                 <Group justify="space-between">
                   <Title order={2} size="h4">{t("Mail folders")}</Title>
@@ -41,9 +45,6 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
                     ]} />
                 )}
               </Stack>
-            </Paper>
-            <Paper withBorder p="md">
-              <Shares home={home} folder="0" shares={found.all} events title={t("Access to all folders, calendars and address books")} />
             </Paper>
             {adding && <PublicFolder home={home} close={() => setAdding(false)} />}
             {open && kind === "public" && <PublicFolder home={home} folder={open} close={close} />}
