@@ -10,7 +10,7 @@ import { AppearancePage } from "./pages/appearance/appearance";
 import { ArchiveRulesPage } from "./pages/archive/rules";
 import { ArchiveSearchPage } from "./pages/archive/search";
 import { VolumesPage } from "./pages/archive/volumes";
-import { AuditPage } from "./pages/audit";
+import { AuditPage, auditPageSearch } from "./pages/audit";
 import { BackupPage } from "./pages/backup/backup";
 import { CausesPage } from "./pages/causes";
 import { CertificatePage } from "./pages/certificate";
@@ -112,7 +112,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/appearance", component: AppearancePage }),
   createRoute({ getParentRoute: () => shell, path: "/certificate", component: CertificatePage }),
   createRoute({ getParentRoute: () => shell, path: "/help/$", component: lazyRouteComponent(() => import("./help/manual"), "ManualPage") }),
-  createRoute({ getParentRoute: () => shell, path: "/audit", component: AuditPage }),
+  createRoute({ getParentRoute: () => shell, path: "/audit", component: AuditPage, validateSearch: auditPageSearch }),
   createRoute({ getParentRoute: () => shell, path: "/account", component: AccountPage }),
 ];
 

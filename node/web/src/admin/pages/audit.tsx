@@ -1,6 +1,7 @@
 import { Button, Center, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useInfiniteQuery } from "@tanstack/react-query";
+import { useSearch } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api } from "../../shared/api/client";
@@ -12,8 +13,12 @@ import { Page } from "../../shared/parts/page";
 
 const SIZE = 100;
 
+export function auditPageSearch(search: Record<string, unknown>): { search?: string } {
+  return typeof search.search === "string" ? { search: search.search } : {};
+}
+
 export function AuditPage() {
-  const [text, setText] = useState("");
+  const [text, setText] = useState(useSearch({ from: "/shell/audit" }).search ?? "");
   const [search] = useDebouncedValue(text.trim(), 300);
   const audit = useInfiniteQuery({
     queryKey: ["audit", search],

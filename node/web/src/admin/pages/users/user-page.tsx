@@ -1,6 +1,6 @@
-import { Paper, SimpleGrid, Stack, Tabs, Text } from "@mantine/core";
+import { Anchor, Paper, SimpleGrid, Stack, Tabs, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { useNavigate, useParams, useSearch } from "@tanstack/react-router";
+import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { type ReactNode, useState } from "react";
 
 import { api, Problem, type Schemas } from "../../../shared/api/client";
@@ -14,7 +14,7 @@ import { Page } from "../../../shared/parts/page";
 import { Calendars } from "../../../shared/parts/sharing/calendars";
 import { MailFolders } from "../../../shared/parts/sharing/mail-folders";
 import { useRights } from "../../../shared/session";
-import { PublishedSwitch } from "../../parts/accounts";
+import { PublishedSwitch, useDomains } from "../../parts/accounts";
 import { Keeping } from "../../parts/keeping";
 import { PageForm } from "../../parts/page-form";
 import { PersonFields } from "../../parts/person";
@@ -94,6 +94,13 @@ function Card({ children }: { children: ReactNode }) {
   return <Paper withBorder p="md"><Stack>{children}</Stack></Paper>;
 }
 
+/** The audit log names a user by username and domain, not by the primary address. */
+function AuditLink({ user }: { user: User }) {
+  const domain = useDomains().data?.find((one) => one.id === user.domain);
+  const search = `${user.name}@${domain?.name ?? ""}`;
+  return <Anchor size="sm" w="fit-content" renderRoot={(props) => <Link {...props} to="/audit" search={{ search }} />}>{t("Show changes in the audit log")}</Anchor>;
+}
+
 function Sharing({ user }: { user: User }) {
   return (
     <Stack gap="lg">
@@ -113,6 +120,7 @@ function useTabs(user: User): UserTab[] {
     <Card>
       <NameFields form={form} user={user} readOnly={readOnly} />
       <PublishedSwitch form={form.profile.account} set={(next) => form.change({ account: next })} readOnly={readOnly} />
+      {rights.read && <AuditLink user={user} />}
     </Card>
   );
   const contact = (
