@@ -16,7 +16,7 @@ const KEYWORDS: Record<string, string> = {
   "/kept": "retained mailboxes, inactive mailbox, deleted user, leaver, offboarding, inaktives Postfach, gelöschter Benutzer, Austritt",
   "/address-book": "global address list, GAL, LDAP, address book, globale Adressliste, Adressbuch",
   "/moving": "migration, import mail, IMAP sync, cutover, Exchange, Kerio Connect, Microsoft 365, Office 365, Umzug",
-  "/domains": "accepted domains, domain alias, split domain, add a domain, new domain, Domänen, Domäne hinzufügen",
+  "/domains": "accepted domains, domain alias, split domain, add domain, add a domain, new domain, Domänen, Domäne hinzufügen",
   "/records": "DKIM, SPF, DMARC, MX, PTR, SRV, MTA-STS, Autodiscover, DNS records, DNS-Einträge",
   "/messages": "message tracking, message trace, delivery report, missing mail, bounce, NDR, false positive, Nachrichtenverfolgung, Nachrichtenablaufverfolgung, Unzustellbarkeit",
   "/check": "address lookup, test address, recipient resolution, Adressprüfung",
