@@ -26,7 +26,7 @@ macro_rules! document_spaces {
                 match self { $(Self::$name => $key,)* }
             }
 
-            /// The noun for a document of this space in error messages.
+            /// The noun for a document of this space in error messages and audit entries.
             pub const fn label(self) -> &'static str {
                 match self { $(Self::$name => $label,)* }
             }

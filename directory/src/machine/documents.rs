@@ -24,8 +24,7 @@ impl CommandContext<'_> {
         key: Vec<u8>,
         value: Option<String>,
     ) -> CommandResult<()> {
-        // Audit entries are replicated state, so they use the key, which no release may reword.
-        let (label, noun) = (space.label(), space.key());
+        let label = space.label();
         if key.len() > MAX_KEY_LEN || value.as_ref().is_some_and(|text| text.len() > MAX_VALUE_LEN)
         {
             let text =
@@ -43,7 +42,7 @@ impl CommandContext<'_> {
                 self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?;
                 let owner = self.owner_suffix(space, &key)?;
                 self.audit(format!(
-                    "{} a {noun}{owner}",
+                    "{} a {label}{owner}",
                     if present { "changed" } else { "added" }
                 ));
             }
@@ -51,7 +50,7 @@ impl CommandContext<'_> {
                 let sql = "delete from document where space = ? and key = ?";
                 self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
                 let owner = self.owner_suffix(space, &key)?;
-                self.audit(format!("removed a {noun}{owner}"));
+                self.audit(format!("removed a {label}{owner}"));
                 if let (DocumentSpace::RetainedMailbox, Ok(id)) =
                     (space, uuid::Uuid::from_slice(&key))
                 {
