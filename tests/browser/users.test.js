@@ -97,6 +97,24 @@ test("a new user gets a group and a generated password that satisfies the policy
   await api("PUT", "/settings/auth.password.classes", { value: 1 });
 });
 
+test("an additional address receives mail, and only the field for the primary address changes that", async () => {
+  const user = await addUser("gita");
+  const [second, third] = ["second", "third"].map((name) => user.mail.replace("gita", name));
+  const primary = async () => (await api("GET", `/users/${user.id}`)).mail;
+  await openUser(user, "account");
+  await page.getByLabel("Additional addresses").fill(second);
+  await save();
+  assert.equal(await primary(), user.mail);
+  await deliver(second);
+  await receives(user, 1);
+
+  await page.getByLabel("Primary address").fill(third);
+  await save();
+  assert.equal(await primary(), third);
+  await deliver(second);
+  await receives(user, 2);
+});
+
 test("an administrator sets forwarding and out of office, and the user's rules stay", async () => {
   const [user, colleague] = [await addUser("emil"), await addUser("fay")];
   const rulesPath = `/users/${user.id}/rules`;
