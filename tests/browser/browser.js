@@ -113,6 +113,8 @@ export async function loaded(page) {
 
 /** Nothing is wider than the window. */
 export async function assertFits(page) {
+  // After a resize, the space for the navigation shrinks in a CSS transition.
+  await page.evaluate(() => Promise.allSettled(document.getAnimations().filter((one) => one instanceof CSSTransition).map((one) => one.finished)));
   const [content, window] = await page.evaluate(() => [document.documentElement.scrollWidth, globalThis.innerWidth]);
   assert.ok(content <= window, `the page is ${content} wide in a window of ${window}`);
 }
