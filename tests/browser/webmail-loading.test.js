@@ -164,7 +164,7 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
   await comeIn();
   await context.clearCookies();
   // A background request may open the dialog first, and its overlay then covers the row.
-  await chen.row(/Private/).click({ force: true });
+  await chen.row(/Private/).dispatchEvent("click");
   await page.getByRole("dialog", { name: "Sign in again" }).waitFor();
   await isClosed();
 

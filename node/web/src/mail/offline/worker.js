@@ -16,7 +16,8 @@ addEventListener("activate", (event) => {
   event.waitUntil(caches.keys().then((names) => Promise.all(names.filter(isOld).map((name) => caches.delete(name)))).then(() => clients.claim()));
 });
 
-const kept = (address) => caches.match(address, { ignoreSearch: true, ignoreVary: true });
+// The caches are deleted when a session ends, while the sign-in dialog is being loaded from them.
+const kept = (address) => caches.match(address, { ignoreSearch: true, ignoreVary: true }).catch(() => undefined);
 
 addEventListener("fetch", (event) => {
   const { request } = event;
