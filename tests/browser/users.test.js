@@ -97,7 +97,7 @@ test("a new user gets a group and a generated password that satisfies the policy
   await api("PUT", "/settings/auth.password.classes", { value: 1 });
 });
 
-test("an additional address receives mail, and only the field for the primary address changes that", async () => {
+test("an additional address receives mail and does not become the primary address", async () => {
   const user = await addUser("gita");
   const [second, third] = ["second", "third"].map((name) => user.mail.replace("gita", name));
   const primary = async () => (await api("GET", `/users/${user.id}`)).mail;
