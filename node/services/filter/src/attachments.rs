@@ -8,7 +8,9 @@
 mod archive;
 mod file_names;
 mod magic;
+mod markup;
 mod office;
+mod pdf;
 mod tnef;
 mod uuencode;
 
@@ -33,13 +35,15 @@ const MAX_NAME: usize = 255;
 const MAX_FIELDS: usize = 8;
 /// The name under which skipped parts are reported, since their file names are unknown.
 const SKIPPED: &str = "MIME parts";
+/// The text between the name of a container and the name of a file inside it.
+const NESTING_SEPARATOR: &str = ": ";
 
 /// The class of an attached file, in ascending order of risk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AttachmentKind {
     /// None of the other classes.
     Other,
-    /// An HTML page, which may be used for phishing.
+    /// An HTML page or SVG image with a script, a form or a link, which may be used for phishing.
     Html,
     /// A file that could not be inspected because it is damaged, uses an unsupported archive format
     /// or exceeds a limit.
@@ -152,8 +156,9 @@ impl Inspector {
             }
             return;
         }
-        let mut declared =
-            interpretations().map(declared_kind).max().unwrap_or(AttachmentKind::Other);
+        let content = decode_body(body, &part.encoding);
+        let declared = interpretations().map(|one| declared_kind(one, &content));
+        let mut declared = declared.max().unwrap_or(AttachmentKind::Other);
         let is_undecoded = part.encoding.contains("uue") || part.encoding.contains("binhex");
         if has_too_many
             || is_undecoded
@@ -162,12 +167,7 @@ impl Inspector {
             declared = declared.max(AttachmentKind::Unchecked);
         }
         let name = interpretations().find_map(BodyPart::file_name).unwrap_or_default();
-        self.inspect_file(
-            &nested_name(outer, &name),
-            &decode_body(body, &part.encoding),
-            declared,
-            depth,
-        );
+        self.inspect_file(&nested_name(outer, &name), &content, declared, depth);
     }
 
     /// Classifies a file and, if it is a container, the files inside it.
@@ -181,7 +181,13 @@ impl Inspector {
             }
             return;
         }
-        let kind = declared.max(file_names::classify(name)).max(magic::classify(bytes));
+        // The names of the enclosing containers have been classified already.
+        let own_name = name.rsplit(NESTING_SEPARATOR).next().unwrap_or(name);
+        let by_name = file_names::classify_with_content(own_name, bytes);
+        let kind = match declared.max(by_name).max(magic::classify(bytes)) {
+            AttachmentKind::Html if markup::is_static(bytes) => AttachmentKind::Other,
+            kind => kind,
+        };
         let kind = kind.max(match magic::detect_container(bytes) {
             None => AttachmentKind::Other,
             Some(_) if depth >= MAX_DEPTH => AttachmentKind::Unchecked,
@@ -214,12 +220,13 @@ impl Inspector {
 }
 
 /// The most harmful kind that a part's media type or any of its file names indicates.
-fn declared_kind(part: &BodyPart) -> AttachmentKind {
+fn declared_kind(part: &BodyPart, content: &[u8]) -> AttachmentKind {
     let disposition = part.disposition.iter().flat_map(|(_, params)| params);
     let params = part.params.iter().chain(disposition);
     let repeated = params.filter(|(key, _)| key == "name" || key == "filename");
     let all = repeated.map(|(_, name)| name.clone()).chain(part.param("name"));
-    let kinds = all.chain(part.file_name()).map(|name| file_names::classify(&name));
+    let kinds =
+        all.chain(part.file_name()).map(|name| file_names::classify_with_content(&name, content));
     kinds.fold(file_names::classify_media_type(&part.kind, &part.subtype), AttachmentKind::max)
 }
 
@@ -239,7 +246,7 @@ fn has_two_boundaries(header: &Header<'_>) -> bool {
 
 /// Returns the reported name of a file inside the container `outer`.
 fn nested_name(outer: &str, name: &str) -> String {
-    if outer.is_empty() { name.to_owned() } else { format!("{outer}: {name}") }
+    if outer.is_empty() { name.to_owned() } else { format!("{outer}{NESTING_SEPARATOR}{name}") }
 }
 
 fn decode_body<'a>(body: &'a [u8], encoding: &str) -> Cow<'a, [u8]> {
@@ -278,5 +285,7 @@ fn base64(text: &[u8]) -> Vec<u8> {
     out
 }
 
+#[cfg(test)]
+mod false_positive_tests;
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,7 @@ use posthouse_directory::{BayesTable, TrainingSample};
 use posthouse_mime::Header;
 
 use crate::{
-    auth_results, bayes, reports,
+    attachments, auth_results, bayes, reports,
     scan::{self, ScanRequest, ScannerAddress},
     sender_auth::{ConnectionInfo, SenderAuth},
     spam_score::{self, ScoreInputs},
@@ -28,6 +28,12 @@ pub const TLS_REPORT: &str = "{\"organization-name\":\"big.test\",\"date-range\"
 \"contact-info\":\"a@big.test\",\"report-id\":\"8\",\"policies\":[{\"policy\":{\"policy-type\":\"sts\",\"policy-string\":[],\"policy-domain\":\"us.test\",\"mx-host\":[\"mail.us.test\"]},\
 \"summary\":{\"total-successful-session-count\":9,\"total-failure-session-count\":1},\"failure-details\":[{\"result-type\":\"certificate-expired\",\"receiving-mx-hostname\":\"mail.us.test\",\"failed-session-count\":1}]}]}";
 
+/// A sample PDF file that is encrypted with an empty user password.
+pub const RESTRICTED_PDF: &str = "%PDF-1.3\n5 0 obj<</Filter/Standard/V 1/R 2/P -12/X(a\\051)\
+/O<c92422687facee686e373f10b5c7d04738053152f7e2ee30e11c69ec442576ab>\
+/U<449206c7f72b204301d087cca0471b1959fa2db9c3c1a1b63ba540192d7a6aa5>>>endobj\n\
+trailer<</Encrypt 5 0 R/ID[<d3d80b217c1eb64c878b234d3f7853e3>]>>";
+
 /// Returns the seed messages.
 pub fn seed_messages() -> Vec<Vec<u8>> {
     let report = |kind: &str, name: &str, text: &str| {
@@ -43,13 +49,15 @@ pub fn seed_messages() -> Vec<Vec<u8>> {
         html.to_owned(),
         report("application/xml", "a.xml", DMARC_REPORT),
         report("application/tlsrpt+json", "a.json", TLS_REPORT),
+        report("image/svg+xml", "a.svg", "<?xml ?><svg fill='url(#a)'><use href=\"#b\"/></svg>"),
+        report("application/pdf", "a.pdf", RESTRICTED_PDF),
     ]
     .map(String::into_bytes)
     .to_vec()
 }
 
-/// Treats `data` as an inbound message: scores it, tokenises it, strips forged header fields and
-/// parses it as a report.
+/// Treats `data` as an inbound message: scores it, inspects its attachments, tokenises it, strips
+/// forged header fields and parses it as a report.
 pub fn message(data: &[u8]) {
     let client = [192, 0, 2, 1].into();
     let connection =
@@ -61,6 +69,8 @@ pub fn message(data: &[u8]) {
     names.dedup();
     assert_eq!(names.len(), reasons.len(), "a rule counts once");
     assert!(spam_score::link_domains(data, 3).len() <= 3);
+
+    assert!(attachments::inspect(data).iter().all(|file| !file.name.contains(char::is_control)));
 
     let tokens = bayes::tokenize(data, &[7; 32]);
     assert!(tokens.len() <= TrainingSample::MAX_TOKENS);

@@ -4,7 +4,7 @@ use std::io::{Cursor, Read};
 
 use ::zip::ZipArchive;
 
-use super::{AttachmentKind, Inspector, file_names, nested_name, office};
+use super::{Attachment, AttachmentKind, Inspector, file_names, nested_name, office};
 
 /// Maximum size of an unpacked file, and maximum compression ratio.
 const MAX_FILE_SIZE: u64 = 64 << 20;
@@ -22,6 +22,8 @@ pub(super) fn inspect_zip(
     };
     let mut worst = AttachmentKind::Other;
     let is_office = archive.file_names_raw().any(|name| name == b"[Content_Types].xml");
+    let is_document = office::has_open_document_extension(name)
+        && archive.file_names_raw().any(|name| name == b"mimetype");
     for index in 0..archive.len() {
         if std::time::Instant::now() > inspector.deadline || index > super::MAX_FILES {
             return worst.max(AttachmentKind::Unchecked);
@@ -54,6 +56,7 @@ pub(super) fn inspect_zip(
                 MAX_FILE_SIZE.min(file.compressed_size().saturating_mul(MAX_RATIO).max(1 << 20));
             read_limited(file, limit)
         });
+        let recorded = inspector.files.len();
         match unpacked.filter(|bytes| inspector.charge(bytes.len()).is_some()) {
             Some(bytes) => inspector.inspect_file(
                 &nested_name(name, &inner),
@@ -62,6 +65,11 @@ pub(super) fn inspect_zip(
                 depth + 1,
             ),
             None => worst = worst.max(AttachmentKind::Unchecked).max(file_names::classify(&inner)),
+        }
+        if is_document {
+            // No browser opens the pictures and chapters of a document.
+            let is_html = |file: &mut Attachment| file.kind == AttachmentKind::Html;
+            inspector.files.extract_if(recorded.., is_html).for_each(drop);
         }
     }
     worst

@@ -1,6 +1,6 @@
 //! Classifies a file by its name and its declared media type.
 
-use super::AttachmentKind;
+use super::{AttachmentKind, magic};
 
 /// Extensions of files that Windows, macOS or Linux execute on a click, or that launch other
 /// programs.
@@ -14,6 +14,16 @@ const HTML_EXTENSIONS: &str = "htm html shtml xht xhtml mht mhtml svg";
 /// Returns the most dangerous class that the name's extensions indicate. This covers
 /// `invoice.pdf.exe`, and `invoice.exe.`, whose trailing dot Windows ignores.
 pub(super) fn classify(name: &str) -> AttachmentKind {
+    classify_extensions(name, |_| false)
+}
+
+/// Classifies a name like [`classify`], but ignores inner extensions if the content has the format
+/// that the last extension indicates, as in `Node.js.pdf`.
+pub(super) fn classify_with_content(name: &str, content: &[u8]) -> AttachmentKind {
+    classify_extensions(name, |extension| magic::matches_extension(content, extension))
+}
+
+fn classify_extensions(name: &str, is_confirmed: impl Fn(&str) -> bool) -> AttachmentKind {
     let name: String =
         name.chars().filter(|c| !is_invisible(*c)).collect::<String>().to_lowercase();
     let name = name.trim_end_matches(|c: char| c == '.' || c.is_whitespace());
@@ -23,9 +33,9 @@ pub(super) fn classify(name: &str) -> AttachmentKind {
     let last = extensions.clone().last().unwrap_or_default();
     let listed =
         |list: &str, extension: &str| list.split_ascii_whitespace().any(|one| one == extension);
-    if listed(EXECUTABLE_EXTENSIONS, last)
-        || extensions.any(|extension| matches!(extension, "exe" | "scr" | "lnk" | "js" | "vbs"))
-    {
+    let may_be_disguised =
+        extensions.any(|extension| matches!(extension, "exe" | "scr" | "lnk" | "js" | "vbs"));
+    if listed(EXECUTABLE_EXTENSIONS, last) || may_be_disguised && !is_confirmed(last) {
         return AttachmentKind::Executable;
     }
     match last {

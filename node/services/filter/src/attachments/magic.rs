@@ -2,7 +2,7 @@
 
 use posthouse_mime::Header;
 
-use super::AttachmentKind;
+use super::{AttachmentKind, pdf};
 
 /// A file format that contains other files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,9 +23,7 @@ pub(super) enum Container {
 
 /// The magic bytes of executables, and of files that are mounted or launched like one.
 const EXECUTABLE_SIGNATURES: &[&[u8]] = &[
-    b"MZ",
     b"\x7fELF",
-    b"#!",
     b"\xfe\xed\xfa\xce",
     b"\xfe\xed\xfa\xcf",
     b"\xce\xfa\xed\xfe",
@@ -44,7 +42,12 @@ pub(super) fn classify(bytes: &[u8]) -> AttachmentKind {
     let begins = |start: &&[u8]| bytes.starts_with(start);
     // This is the first volume descriptor of an ISO 9660 image (ECMA-119 §8).
     let is_disk = bytes.get(0x8001..0x8006) == Some(b"CD001");
-    if EXECUTABLE_SIGNATURES.iter().any(begins) || is_disk {
+    // Text may begin with the same two letters as a Windows executable, and AMR audio begins with
+    // `#!AMR`, so these short signatures do not suffice.
+    let is_windows_executable = bytes.starts_with(b"MZ") && !begins_with_text(bytes);
+    let interpreter = bytes.strip_prefix(b"#!").map(<[u8]>::trim_ascii_start);
+    let is_script = interpreter.is_some_and(|path| path.starts_with(b"/"));
+    if EXECUTABLE_SIGNATURES.iter().any(begins) || is_disk || is_windows_executable || is_script {
         return AttachmentKind::Executable;
     }
     let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).trim_ascii_start();
@@ -57,16 +60,39 @@ pub(super) fn classify(bytes: &[u8]) -> AttachmentKind {
         {
             AttachmentKind::Html
         }
-        _ if is_encrypted_pdf(bytes) => AttachmentKind::Encrypted,
+        _ if pdf::needs_password(bytes) => AttachmentKind::Encrypted,
         _ => AttachmentKind::Other,
     }
 }
 
-/// Returns whether the file is a PDF with a password or usage restrictions. Such a file has an
-/// `/Encrypt` entry in its last trailer.
-fn is_encrypted_pdf(bytes: &[u8]) -> bool {
-    let end = bytes.get(bytes.len().saturating_sub(2_048)..).unwrap_or(bytes);
-    bytes.starts_with(b"%PDF-") && end.windows(8).any(|at| at == b"/Encrypt")
+/// Returns whether the first 64 bytes, the size of an MS-DOS header, have no control characters
+/// other than whitespace.
+fn begins_with_text(bytes: &[u8]) -> bool {
+    bytes.iter().take(64).all(|byte| !byte.is_ascii_control() || byte.is_ascii_whitespace())
+}
+
+/// Returns whether the extension is that of a document, image or archive and the content has that
+/// format.
+pub(super) fn matches_extension(bytes: &[u8], extension: &str) -> bool {
+    let container = || detect_container(bytes);
+    match extension {
+        // macOS stores the metadata of a file in an AppleDouble file with the same extensions.
+        _ if bytes.starts_with(b"\0\x05\x16\x07") => true,
+        "pdf" => bytes.starts_with(b"%PDF-"),
+        "rtf" => bytes.starts_with(b"{\\rtf"),
+        "png" => bytes.starts_with(b"\x89PNG"),
+        "jpg" | "jpeg" => bytes.starts_with(b"\xff\xd8\xff"),
+        "gif" => bytes.starts_with(b"GIF8"),
+        "webp" => bytes.starts_with(b"RIFF"),
+        "docx" | "xlsx" | "pptx" | "odt" | "ods" | "odp" | "odg" | "epub" | "pages" | "zip" => {
+            container() == Some(Container::Zip)
+        }
+        "doc" | "xls" | "ppt" | "msg" => container() == Some(Container::Compound),
+        "txt" | "csv" | "log" | "md" | "json" | "ics" | "vcf" | "eml" | "svg" => {
+            begins_with_text(bytes)
+        }
+        _ => false,
+    }
 }
 
 pub(super) fn detect_container(bytes: &[u8]) -> Option<Container> {
@@ -77,7 +103,7 @@ pub(super) fn detect_container(bytes: &[u8]) -> Option<Container> {
         [0x78, 0x9f, 0x3e, 0x22, ..] => Container::Tnef,
         [b'R', b'a', b'r', b'!', 0x1a, ..]
         | [b'7', b'z', 0xbc, 0xaf, 0x27, 0x1c, ..]
-        | [b'M', b'S', b'C', b'F', ..]
+        | [b'M', b'S', b'C', b'F', 0, ..]
         | [0xfd, b'7', b'z', b'X', b'Z', ..]
         | [b'B', b'Z', b'h', b'1'..=b'9', ..]
         | [0x28, 0xb5, 0x2f, 0xfd, ..] => Container::Unsupported,

@@ -33,6 +33,13 @@ pub(super) fn is_ooxml_part(name: &str) -> bool {
     name == "[content_types].xml" || (is_in_folder && !is_object)
 }
 
+/// Returns whether the name is that of an OpenDocument file, or of an EPUB file, which uses the same
+/// packaging.
+pub(super) fn has_open_document_extension(name: &str) -> bool {
+    const EXTENSIONS: &[&str] = &["epub", "odg", "odp", "ods", "odt", "otg", "otp", "ots", "ott"];
+    name.rsplit_once('.').is_some_and(|(_, last)| EXTENSIONS.contains(&&*last.to_ascii_lowercase()))
+}
+
 /// Classifies a part of an Office Open XML document by its name (ECMA-376 part 2).
 pub(super) fn classify_part(name: &str) -> AttachmentKind {
     let last = name.rsplit('/').next().unwrap_or(name).to_ascii_lowercase();

@@ -4,7 +4,7 @@ use ::zip::{ZipWriter, write::SimpleFileOptions};
 
 use super::*;
 
-fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
+pub(super) fn zipped(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
     for (name, bytes) in files {
         writer.start_file(*name, SimpleFileOptions::default()).unwrap();
@@ -36,7 +36,7 @@ fn message_with_attachment(name: &str, bytes: &[u8]) -> String {
     )
 }
 
-fn classify_attachment(name: &str, bytes: &[u8]) -> Vec<(String, AttachmentKind)> {
+pub(super) fn classify_attachment(name: &str, bytes: &[u8]) -> Vec<(String, AttachmentKind)> {
     inspect(message_with_attachment(name, bytes).as_bytes())
         .into_iter()
         .map(|file| (file.name, file.kind))
@@ -116,7 +116,7 @@ fn files_in_winmail_dat_are_checked() {
         b"\x78\x9f\x3e\x22\x01\0".to_vec(),
         attribute(0x0006_9002, b"x"),
         attribute(0x0001_8010, b"letter.pdf\0"),
-        attribute(0x0006_800f, b"MZ program"),
+        attribute(0x0006_800f, b"MZ\x90\0 program"),
         attribute(0x0006_9002, b"x"),
         attribute(0x0001_8010, b"notes.txt\0"),
         attribute(0x0006_800f, b"text"),
@@ -258,7 +258,7 @@ fn objects_that_are_embedded_in_office_files_are_checked() {
         ("a script", document("oleObject1.bin", &object("run.bat", b"x")), Some(Executable)),
         (
             "a renamed program",
-            document("oleObject1.bin", &object("a.pdf", b"MZ")),
+            document("oleObject1.bin", &object("a.pdf", b"MZ\x90\0")),
             Some(Executable),
         ),
         ("a text file", document("oleObject1.bin", &object("a.txt", b"x")), None),
