@@ -7,6 +7,10 @@ use posthouse_smtp_proto::{
 
 use super::{MAX_COMMANDS, Session, SessionAction, SessionState};
 
+/// A chunk that is larger than this multiple of the message size limit is not read, and the
+/// connection is closed.
+const MAX_CHUNK_FACTOR: u64 = 4;
+
 impl Session {
     pub(super) fn on_command(&mut self, command: Command) -> Option<SessionAction> {
         let is_uncounted = matches!(&command, Command::RcptTo(_))
@@ -261,16 +265,17 @@ impl Session {
             _ => return self.skip(chunk, Reply::BadSequence),
         };
         if (reader.buffered_len() as u64).saturating_add(chunk.size) > limit {
+            self.record_message_rejection(&transaction, too_large);
             return self.skip(chunk, too_large);
         }
         reader.expect(chunk.size);
         self.state = SessionState::Chunk(transaction, reader, chunk.last);
     }
 
-    /// Rejects a chunk and discards its octets. If the chunk exceeds the message size limit, the
-    /// connection is closed instead.
+    /// Discards the octets of a chunk and then rejects it. A client reads the reply only after it
+    /// has sent the chunk, so it would treat an earlier disconnect as a temporary failure.
     fn skip(&mut self, chunk: Chunk, reply: Reply) {
-        if chunk.size > self.settings.limits.max_message_size {
+        if chunk.size > self.settings.limits.max_message_size.saturating_mul(MAX_CHUNK_FACTOR) {
             return self.close(Reply::TooLarge);
         }
         let mut reader = ChunkReader::new(0);
