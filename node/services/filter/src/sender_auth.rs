@@ -6,6 +6,8 @@
 
 mod dkim;
 mod dmarc;
+mod dmarc_records;
+mod policy_override;
 mod spf;
 
 use std::net::IpAddr;

@@ -38,6 +38,8 @@ pub struct ScoreInputs {
     pub is_known_correspondent: bool,
     /// The display name is that of a local user, but the address is not.
     pub impersonates_colleague: bool,
+    /// Every `Reply-To` address belongs to the local user who has that display name.
+    pub replies_to_colleague: bool,
     /// A `From` field has an address in a local domain.
     pub has_local_from: bool,
     /// The number of DNSBLs that list the client.
@@ -59,6 +61,7 @@ pub struct RuleContext<'a> {
     has_date: bool,
     has_id: bool,
     is_list: bool,
+    is_via_signed_list: bool,
     html: HtmlFeatures,
 }
 
@@ -81,11 +84,11 @@ rules! {
     "policy-reject" 60 "The message fails DMARC, and the policy of the From domain is reject."
         |f| f.fails_dmarc_with(DmarcPolicy::Reject);
     "policy-quarantine" 40 "The message fails DMARC, and the policy of the From domain is quarantine."
-        |f| f.fails_dmarc_with(DmarcPolicy::Quarantine);
+        |f| f.fails_dmarc_with(DmarcPolicy::Quarantine) && !(f.is_forged() && f.is_via_signed_list);
     "forged-colleague" 60 "The From address is local, but the message was not sent by an authenticated user."
-        |f| f.is_forged() && !f.is_via_signed_list();
+        |f| f.is_forged() && !f.is_via_signed_list;
     "colleague-by-list" 30 "The From address is local, and the message comes from a mailing list that signed it."
-        |f| f.is_forged() && f.is_via_signed_list();
+        |f| f.is_forged() && f.is_via_signed_list;
     "spf-fail" 20 "The SPF record of the sender domain does not authorise the sending server (fail)."
         |f| f.sender.spf.outcome == AuthResult::Fail && !f.has_signature();
     "spf-softfail" 8 "The SPF record of the sender domain marks the sending server as probably unauthorised (softfail)."
@@ -93,13 +96,13 @@ rules! {
     "unproven" 15 "Neither SPF nor DKIM authenticates the sender."
         |f| matches!(f.sender.spf.outcome, AuthResult::None | AuthResult::Neutral | AuthResult::PermError) && !f.has_signature();
     "named-like-colleague" 30 "The display name is that of a local user, but the address is external."
-        |f| f.inputs.impersonates_colleague;
+        |f| f.inputs.impersonates_colleague && !f.is_on_behalf_of_colleague();
     "other-address-in-name" 25 "The display name contains an address that differs from the sender's."
-        |f| f.from.iter().any(has_address_in_display_name);
+        |f| f.from.iter().any(|from| f.has_other_address_in_name(from));
     "several-authors" 20 "The From field lists addresses in different domains."
         |f| f.from.iter().filter_map(|one| one.host.as_deref()).any(|host| Some(host) != f.author_host());
     "reply-elsewhere" 10 "The Reply-To address is in a different domain from the From address."
-        |f| !f.is_list && f.reply_to.iter().any(|to| to.host.as_deref().is_some_and(|host| !is_same_organisation(host, f.author_host())));
+        |f| !f.is_list && !f.is_on_behalf_of_colleague() && f.reply_to.iter().any(|to| to.host.as_deref().is_some_and(|host| !is_same_organisation(host, f.author_host())));
     "no-sender" 20 "The message has no From address."
         |f| f.from.iter().all(|one| one.host.is_none());
     "helo-address" 15 "The HELO name of the sending server is an IP address or is not fully qualified."
@@ -111,8 +114,7 @@ rules! {
     "no-id" 5 "The message has no Message-ID field."
         |f| !f.has_id;
     "loud-subject" 8 "The subject is all capitals."
-        |f| f.subject.chars().filter(|c| c.is_alphabetic()).count() > 10 && !f.subject.chars().any(char::is_lowercase)
-            && f.subject.chars().any(char::is_uppercase);
+        |f| is_all_capitals(&f.subject);
     "false-link" 30 "The text of a link shows a different host from the link target."
         |f| f.html.has_deceptive_link;
     "link-to-address" 15 "A link points to an IP address."
@@ -173,6 +175,7 @@ pub fn evaluate(
         has_date: envelope.date.is_some(),
         has_id: envelope.message_id.is_some(),
         is_list: header.all("List-Id").next().is_some(),
+        is_via_signed_list: sender.is_via_signed_list(&header),
         from: envelope.from,
         reply_to: header.all("Reply-To").next().map(|_| envelope.reply_to).unwrap_or_default(),
         html: HtmlFeatures::from_message(message),
@@ -195,8 +198,32 @@ impl RuleContext<'_> {
         self.sender.signatures.iter().any(may_be)
     }
 
-    fn is_via_signed_list(&self) -> bool {
-        self.is_list && self.sender.signatures.iter().any(|one| one.outcome == AuthResult::Pass)
+    /// Returns whether an authenticated service writes in the name of a local user. Fraud depends
+    /// on replies that reach the impostor, whereas these replies reach the user.
+    fn is_on_behalf_of_colleague(&self) -> bool {
+        self.inputs.replies_to_colleague && self.sender.authenticated_domain().is_some()
+    }
+
+    /// Returns whether the display name contains an address of another organisation. Calendar and
+    /// file sharing services put their user's address both there and in `Reply-To`, which is
+    /// permitted if the service is authenticated.
+    fn has_other_address_in_name(&self, from: &MailAddress) -> bool {
+        let receives_replies = |local: &str, host: &str| {
+            let is = |part: &Option<String>, text: &str| {
+                part.as_deref().is_some_and(|part| part.eq_ignore_ascii_case(text))
+            };
+            self.sender.authenticated_domain().is_some()
+                && matches!(&self.reply_to[..], [to] if is(&to.mailbox, local) && is(&to.host, host))
+        };
+        let name = decode_words(from.name.as_deref().unwrap_or_default());
+        let words = name.split(|c: char| c.is_whitespace() || "<>()\"',;:".contains(c));
+        words.filter_map(|word| word.rsplit_once('@')).any(|(local, host)| {
+            let host = host.trim_end_matches(|c: char| !c.is_alphanumeric());
+            !local.is_empty()
+                && host.contains('.')
+                && !is_same_organisation(host, from.host.as_deref())
+                && !receives_replies(local, host)
+        })
     }
 
     /// Returns whether the message spoofs a local domain. A temporary DNS failure does not count as
@@ -221,15 +248,11 @@ impl RuleContext<'_> {
     }
 }
 
-fn has_address_in_display_name(from: &MailAddress) -> bool {
-    let name = decode_words(from.name.as_deref().unwrap_or_default());
-    let mut words = name.split(|c: char| c.is_whitespace() || "<>()\"',;:".contains(c));
-    words.any(|word| match word.rsplit_once('@') {
-        Some((local, host)) if !local.is_empty() && host.contains('.') => {
-            !is_same_organisation(host, from.host.as_deref())
-        }
-        _ => false,
-    })
+/// Returns whether a text of some length is written in capitals. An abbreviation within a script
+/// that has no letter case, such as Japanese, does not make it so.
+fn is_all_capitals(text: &str) -> bool {
+    let mut letters = text.chars().filter(|c| c.is_alphabetic());
+    letters.clone().count() > 10 && letters.all(char::is_uppercase)
 }
 
 /// Returns whether two hosts have the same organisational domain.
@@ -312,10 +335,7 @@ impl HtmlFeatures {
                 _ => {}
             }
             let style: String = lower.chars().filter(|c| !c.is_whitespace()).collect();
-            if ["display:none", "font-size:0", "visibility:hidden"]
-                .iter()
-                .any(|way| style.contains(way))
-            {
+            if hides_text(&style) {
                 self.has_hidden_text |= text.trim().len() > 20;
             }
             self.letters += text.trim().len();
@@ -344,6 +364,18 @@ impl HtmlFeatures {
         self.has_deceptive_link |=
             named.is_some_and(|named| !is_same_organisation(named, Some(host)));
     }
+}
+
+/// Returns whether a tag, in lower case and without whitespace, makes its text invisible.
+fn hides_text(tag: &str) -> bool {
+    let is_legible = |fraction: &str| {
+        let unit = fraction.trim_start_matches(|c: char| c == '.' || c.is_ascii_digit());
+        matches!(fraction.as_bytes(), [b'.', b'5'..=b'9', ..])
+            && (unit.starts_with("em") || unit.starts_with("rem"))
+    };
+    tag.contains("display:none")
+        || tag.contains("visibility:hidden")
+        || !tag.split("font-size:0").skip(1).all(is_legible)
 }
 
 /// Returns the host in the `href` attribute of a tag.
@@ -420,6 +452,36 @@ mod tests {
             matched_rules(&other, &good, &ScoreInputs::default()),
             ["other-address-in-name"]
         );
+    }
+
+    #[test]
+    fn ordinary_mail_that_resembles_an_anomaly_matches_no_rule() {
+        let good = sender(AuthResult::Pass, DmarcPolicy::Reject);
+        let styled = |style: &str| {
+            format!(
+                "Content-Type: text/html\r\n\r\n<p style=\"{style}\">Registered office: Mainz, HRB 1"
+            )
+        };
+        let mut wrong = Vec::new();
+        for (name, more, want) in [
+            ("Anna", "Subject: 来週のPDF資料についてのご確認のお願い\r\n", ""),
+            ("Anna", "Subject: ВЫ ВЫИГРАЛИ ПРИЗ\r\n", "loud-subject"),
+            ("anna@x.test- office", "", ""),
+            ("kim@y.test (Calendar)", "Reply-To: Kim@y.test\r\n", "reply-elsewhere"),
+            ("kim@y.test", "Reply-To: eve@y.test\r\n", "other-address-in-name reply-elsewhere"),
+            ("Anna", "List-Id: <a.y.test>\r\nReply-To: a@y.test\r\n", ""),
+            ("Anna", styled("font-size: 0.8em").as_str(), ""),
+            ("Anna", styled("font-size: 0.01px").as_str(), "hidden-text"),
+            ("Anna", styled("font-size: 0.8px").as_str(), "hidden-text"),
+            ("Anna", styled("font-size: 0").as_str(), "hidden-text"),
+        ] {
+            let message = PLAIN.replace("Anna", &format!("\"{name}\"")) + more;
+            let found = matched_rules(&message, &good, &ScoreInputs::default()).join(" ");
+            if found != want {
+                wrong.push((message, found));
+            }
+        }
+        assert!(wrong.is_empty(), "{wrong:#?}");
     }
 
     #[test]

@@ -90,14 +90,23 @@ pub struct FilterResults {
     pub virus: Option<String>,
     /// The message was sent to a spam trap address.
     pub trapped: bool,
+    /// The DMARC policy that applies in place of the published one.
+    pub policy_override: Option<DmarcPolicy>,
 }
 
 impl Verdict {
     /// Combines the filter results. Sender lists and administrator rules override the spam score,
     /// and a virus overrides everything.
     pub fn decide(sender: &SenderAuth, results: FilterResults, thresholds: &Thresholds) -> Self {
-        let FilterResults { mut reasons, list_match, mail_rules, attachment, virus, trapped } =
-            results;
+        let FilterResults {
+            mut reasons,
+            list_match,
+            mail_rules,
+            attachment,
+            virus,
+            trapped,
+            policy_override,
+        } = results;
         let rated = mail_rules.scores.into_iter();
         reasons.extend(
             rated.map(|(name, points)| RuleHit::custom(name, points, "A custom rule matched.")),
@@ -124,12 +133,13 @@ impl Verdict {
             rule(Decision::Junk).map(|decided_by| (FilterAction::Junk, decided_by)),
             trapped.then_some((FilterAction::Reject, DecidedBy::SpamTrap)),
         ];
+        let policy = policy_override.unwrap_or(sender.dmarc.policy);
         let decided = first.into_iter().flatten().next();
         let (action, decided_by) = decided.unwrap_or_else(|| {
             let others = [
                 (thresholds.action_for_score(points), DecidedBy::SpamScore),
                 (
-                    thresholds.action_for_dmarc(sender),
+                    thresholds.action_for_dmarc(sender.dmarc.outcome, policy),
                     DecidedBy::DmarcPolicy(sender.dmarc.domain.clone()),
                 ),
                 attachment
@@ -229,8 +239,8 @@ impl Thresholds {
         }
     }
 
-    fn action_for_dmarc(&self, sender: &SenderAuth) -> FilterAction {
-        match (sender.dmarc.outcome, sender.dmarc.policy, self.dmarc_enforcement) {
+    fn action_for_dmarc(&self, outcome: AuthResult, policy: DmarcPolicy) -> FilterAction {
+        match (outcome, policy, self.dmarc_enforcement) {
             (AuthResult::Fail, DmarcPolicy::Reject, DmarcEnforcement::Full) => FilterAction::Reject,
             (AuthResult::Fail, DmarcPolicy::Reject, DmarcEnforcement::QuarantineOnly) => {
                 FilterAction::Junk

@@ -4,6 +4,7 @@
 mod addresses;
 mod dns_records;
 mod failover;
+mod false_positives;
 mod filtering;
 mod hostile;
 mod imip;

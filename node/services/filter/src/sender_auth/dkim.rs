@@ -2,7 +2,8 @@
 
 use mail_auth::{
     AuthenticatedMessage, DkimOutput, DkimResult, Error, MessageAuthenticator,
-    dkim::{Canonicalization, DkimError},
+    common::{crypto::HashAlgorithm, headers::Header},
+    dkim::{Canonicalization, DkimError, Signature},
 };
 
 use super::AuthResult;
@@ -41,8 +42,28 @@ pub(super) fn unverified_signature(message: &AuthenticatedMessage<'_>) -> Option
 
 pub(super) fn parse_message(message: &[u8]) -> AuthenticatedMessage<'_> {
     let mut parsed = AuthenticatedMessage::parse(message).unwrap_or_default();
+    restore_signatures_with_length(&mut parsed);
     parsed.dkim_headers.truncate(MAX_SIGNATURES);
     parsed
+}
+
+/// Restores the signatures that `mail-auth` has discarded because they have an `l=` tag. They are
+/// verified against the whole body, so they pass only if nothing was appended (RFC 6376 §8.2).
+fn restore_signatures_with_length(message: &mut AuthenticatedMessage<'_>) {
+    let body = message.raw_message.get(message.body_offset as usize..).unwrap_or_default();
+    let has_length = Error::Dkim(DkimError::SignatureLength);
+    for field in message.errors.iter().filter(|one| one.header == has_length).take(MAX_SIGNATURES) {
+        let Ok(signature) = Signature::parse(field.value) else { continue };
+        let (form, algorithm) = (signature.cb, HashAlgorithm::from(signature.a));
+        if !message.body_hashes.iter().any(|hash| (hash.0, hash.1) == (form, algorithm)) {
+            let hash = algorithm.hash(form.canonical_body(body, 0));
+            message.body_hashes.push((form, algorithm, 0, hash.as_ref().to_vec()));
+        }
+        let header = Signature { l: 0, ..signature };
+        message.dkim_headers.push(Header { name: field.name, value: field.value, header });
+    }
+    // The values are slices of the message, so their addresses give the order of the fields.
+    message.dkim_headers.sort_by_key(|field| field.value.as_ptr());
 }
 
 /// Verifies the DKIM signatures. Those that fail only on the body hash are verified again without
@@ -54,8 +75,7 @@ pub(super) async fn verify_signatures<'x>(
 ) -> Vec<DkimOutput<'x>> {
     let mut found = authenticator.verify_dkim(whole).await;
     let is_body_hash_failure = |output: &DkimOutput<'_>| {
-        let relaxed =
-            |signature: &mail_auth::dkim::Signature| signature.cb == Canonicalization::Relaxed;
+        let relaxed = |signature: &Signature| signature.cb == Canonicalization::Relaxed;
         let failed = Error::Dkim(DkimError::FailedBodyHashMatch);
         matches!(output.result(), DkimResult::Neutral(error) if *error == failed)
             && output.signature().is_some_and(relaxed)

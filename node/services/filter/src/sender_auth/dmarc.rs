@@ -1,12 +1,13 @@
 //! Evaluates DMARC (RFC 9989) from the results of SPF and DKIM.
 
 use mail_auth::{
-    AuthenticatedMessage, DkimOutput, DmarcResult, MessageAuthenticator, SpfOutput, SpfResult,
+    AuthenticatedMessage, DkimOutput, DmarcResult, MessageAuthenticator, Parameters, SpfOutput,
+    SpfResult,
     dmarc::{Policy as PublishedPolicy, verify::DmarcParameters},
 };
 use tokio::time::{Instant, timeout_at};
 
-use super::{AuthResult, SpfCheck};
+use super::{AuthResult, SpfCheck, dmarc_records::PolicyRecords};
 
 /// The handling that the `From` domain requests for mail that fails DMARC.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,7 +53,13 @@ pub(super) async fn check<'x>(
         rfc5321_mail_from_domain: &spf.domain,
         spf_output: &spf_output,
     };
-    match timeout_at(deadline, authenticator.verify_dmarc(parameters)).await {
+    let author = message.from.iter().find_map(|from| from.rsplit_once('@'));
+    let domain = author.map_or("", |(_, domain)| domain);
+    let verify = async {
+        let records = PolicyRecords::lookup(&authenticator.0, domain).await;
+        authenticator.verify_dmarc(Parameters::new(parameters).with_txt_cache(&records)).await
+    };
+    match timeout_at(deadline, verify).await {
         Ok(output) => DmarcCheck {
             outcome: match from_dmarc_result(&output.result()) {
                 AuthResult::Fail if timed_out => AuthResult::TempError,
@@ -66,8 +73,7 @@ pub(super) async fn check<'x>(
             },
         },
         Err(_) => {
-            let domain = message.from.first().and_then(|from| from.rsplit_once('@'));
-            let domain = domain.map(|(_, domain)| domain.to_owned()).unwrap_or_default();
+            let domain = domain.to_owned();
             DmarcCheck { outcome: AuthResult::TempError, domain, policy: DmarcPolicy::None }
         }
     }

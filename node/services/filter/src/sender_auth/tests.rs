@@ -29,7 +29,7 @@ pub(super) fn mail_checks() -> PathBuf {
 }
 
 /// Starts a DNS server with these TXT records. Names in `broken.test` get SERVFAIL, and names in
-/// `silent.test` get no response.
+/// `silent.test` get no response. Each line of a text is one record.
 async fn dns(texts: &[(&str, &str)]) -> TokioResolver {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
@@ -49,9 +49,11 @@ async fn dns(texts: &[(&str, &str)]) -> TokioResolver {
                     message.metadata.response_code = ResponseCode::ServFail
                 }
                 Some(text) => {
-                    let pieces = text.as_bytes().chunks(255).collect();
-                    let data = RData::TXT(TXT::from_bytes(pieces));
-                    message.add_answer(Record::from_rdata(query.name().clone(), 60, data));
+                    for record in text.lines() {
+                        let pieces = record.as_bytes().chunks(255).collect();
+                        let data = RData::TXT(TXT::from_bytes(pieces));
+                        message.add_answer(Record::from_rdata(query.name().clone(), 60, data));
+                    }
                 }
                 None => message.metadata.response_code = ResponseCode::NXDomain,
             }
@@ -205,6 +207,68 @@ async fn dmarc_passes_with_aligned_dkim_or_spf() {
             );
         }
     }
+}
+
+#[tokio::test]
+async fn duplicate_dmarc_records_are_discarded_and_pct_lowers_the_policy() {
+    use AuthResult::Fail;
+    use DmarcPolicy::{Quarantine, Reject};
+    let unpublished = (AuthResult::None, DmarcPolicy::None);
+    let two = "v=DMARC1; p=reject\nv=DMARC1; p=none";
+    let mut wrong = Vec::new();
+    for (own, parent, want) in [
+        (two, "", unpublished),
+        ("", two, unpublished),
+        ("v=DMARC1; p=bogus\nv=DMARC1; p=reject", "", unpublished),
+        (two, "v=DMARC1; p=quarantine", (Fail, Quarantine)),
+        ("v=spf1 -all\nv=DMARC1; p=reject", "", (Fail, Reject)),
+        ("v=DMARC1; p=reject; pct=0", "", (Fail, Quarantine)),
+        ("v=DMARC1; p=reject; PCT = 25 ;", "", (Fail, Quarantine)),
+        ("v=DMARC1; p=reject; pct=0; t=y", "", (Fail, Quarantine)),
+        ("v=DMARC1; p=quarantine; pct=0", "", (Fail, DmarcPolicy::None)),
+        ("", "v=DMARC1; p=none; sp=reject; pct=0", (Fail, Quarantine)),
+        ("v=DMARC1; p=reject; pct=100", "v=DMARC1; p=reject; pct=0", (Fail, Reject)),
+        ("v=DMARC1; p=reject; pct=half", "", (Fail, Reject)),
+    ] {
+        let dns = dns(&[("_dmarc.news.good.test", own), ("_dmarc.good.test", parent)]).await;
+        let message = MAIL.replace("@good", "@News.good");
+        let found = authenticate_from(&dns, "a@other.test", &message).await.dmarc;
+        if (found.outcome, found.policy) != want {
+            wrong.push((own, parent, found));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[tokio::test]
+async fn dmarc_alignment_ignores_case() {
+    let policy = ("_dmarc.good.test", "v=DMARC1; p=reject; aspf=s");
+    let dns = dns(&[policy, ("good.test", "v=spf1 ip4:192.0.2.1 -all")]).await;
+    let found = authenticate_from(&dns, "a@GOOD.Test", &MAIL.replace("@good", "@Good")).await;
+    assert_eq!(found.dmarc.outcome, AuthResult::Pass);
+}
+
+#[tokio::test]
+async fn body_length_tag_that_covers_the_whole_body_authenticates() {
+    let Signer(whole, record) = signer("good.test");
+    let signer = Signer(whole.body_length(true), record);
+    let policy = ("_dmarc.good.test", "v=DMARC1; p=reject");
+    let dns = dns(&[("s1._domainkey.good.test", &signer.1), policy]).await;
+    let signed = signer.sign(MAIL);
+    assert!(signed.contains("l=7"), "{signed}");
+    for (message, want) in [
+        (signed.clone(), AuthResult::Pass),
+        // The tag counts the canonical body, which has neither of these additions.
+        (format!("{signed}\r\n \r\n"), AuthResult::Pass),
+        (signed.replace("hello", "hello  "), AuthResult::Pass),
+        (format!("{signed}x\r\n"), AuthResult::Fail),
+        (format!("{signed}x\r\n").replace("l=7", "l=10"), AuthResult::Fail),
+    ] {
+        let found = authenticate_from(&dns, "a@elsewhere.test", &message).await;
+        assert_eq!(found.dmarc.outcome, want, "{message}");
+    }
+    let many = signed.strip_suffix(MAIL).unwrap().repeat(50) + MAIL;
+    assert_eq!(authenticate_from(&dns, "", &many).await.signatures.len(), MAX_SIGNATURES);
 }
 
 #[tokio::test]

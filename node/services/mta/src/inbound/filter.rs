@@ -221,7 +221,7 @@ impl Mta {
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
         let header = Header::parse(message);
         let from: Vec<MailAddress> = header.addresses("From").collect();
-        let reputation = self.sender_reputation(&from);
+        let reputation = self.sender_reputation(&header, &from);
         let authors = from.iter().filter_map(reputation::format_address).take(MAX_AUTHORS);
         let authors = authors.chain([sender.clone()]);
         let authors: Vec<String> = authors.filter(|address| !address.is_empty()).collect();

@@ -14,6 +14,7 @@ use posthouse_filter::{
     spam_score::{self, RuleHit, ScoreInputs},
     verdict::{FilterAction, FilterResults, Thresholds, Verdict},
 };
+use posthouse_mime::Header;
 use tokio::time::Instant;
 
 use super::{
@@ -102,6 +103,11 @@ impl InboundCheck {
             mail_rules: self.rules.evaluate(&seen),
             attachment: attachments.worst,
             trapped: self.hit_spam_trap,
+            policy_override: sender.policy_override(
+                &Header::parse(&message),
+                &connection,
+                reputation.has_local_from,
+            ),
             ..FilterResults::default()
         };
         let scanner_unavailable = matches!(scanned, ScanResult::Deferred(_));
