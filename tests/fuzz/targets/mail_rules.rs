@@ -11,6 +11,22 @@ impl SieveHost for Nothing {
         name.len() % 2 == 0
     }
 
+    fn has_special_use(&self, folder: Option<&str>, _: &str) -> bool {
+        folder.is_none()
+    }
+
+    fn is_own_address(&self, _: &str) -> bool {
+        false
+    }
+
+    fn may_send_as(&self, _: &str) -> bool {
+        true
+    }
+
+    fn is_external(&self, _: &str) -> bool {
+        true
+    }
+
     fn is_duplicate(&self, _: &str) -> bool {
         false
     }
@@ -31,15 +47,14 @@ libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
     let Ok(text) = std::str::from_utf8(data) else { return };
     let (script, message) = text.split_once('\0').unwrap_or((text, ""));
     let _ = UserRules::from_script(script);
-    let Ok(script) = SieveScript::compile(script) else { return };
+    posthouse_filter::fuzz::sieve_script(script);
+    let Ok(script) = SieveScript::compile_stored(script) else { return };
     let mail = SieveInput {
         message: message.as_bytes(),
         sender: "a@b.test",
         recipient: "c@d.test",
-        header_recipient: "c@d.test",
         owner: "c@d.test",
-        is_junk: false,
-        is_internal: false,
+        ..SieveInput::default()
     };
     let _ = script.run(&mail, &Nothing);
 });

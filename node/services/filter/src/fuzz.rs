@@ -9,6 +9,7 @@ use posthouse_mime::Header;
 
 use crate::{
     attachments, auth_results, bayes, reports,
+    rules::SieveScript,
     scan::{self, ScanRequest, ScannerAddress},
     sender_auth::{ConnectionInfo, SenderAuth},
     spam_score::{self, ScoreInputs},
@@ -99,6 +100,12 @@ pub const SCANNER_RESPONSES: &[&[u8]] = &[
     b"SPAMD/1.1 0 EX_OK\r\nSpam: True ; 7.5 / 5.0\r\n\r\nA,B\r\n",
     b"HTTP/1.1 200 OK\r\n\r\n{\"score\":7.5,\"required_score\":15,\"symbols\":{\"A\":{\"score\":7.5}}}",
 ];
+
+/// Compiles a Sieve script. A script that can be saved must also compile at delivery.
+pub fn sieve_script(text: &str) {
+    let stored = SieveScript::compile_stored(text);
+    assert!(stored.is_ok() || SieveScript::compile(text).is_err(), "{stored:?}");
+}
 
 /// Treats `data` as everything that a scanner or external filter sends before it disconnects.
 /// Returns the number of protocols in which it is a valid response.

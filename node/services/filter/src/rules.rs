@@ -3,12 +3,14 @@
 
 mod allow_block_lists;
 mod condition;
+mod folders;
 mod mail_rules;
 mod policy;
 mod script_store;
 pub mod sending_lock;
+mod sieve_actions;
 mod sieve_interpreter;
-mod sieve_strings;
+mod sieve_syntax;
 #[cfg(test)]
 mod tests;
 mod user_rules;
@@ -21,17 +23,16 @@ pub use allow_block_lists::{
     ListMatch, SenderIdentity, SenderList, resolved_sender_list, sender_list, set_sender_list,
 };
 pub use condition::{Condition, MatchType, RuleInput};
+pub use folders::{FileIntoTarget, find_folder, follow_folder_rename, parse_special_use};
 pub use mail_rules::{
     ActiveMailRules, Decision, MAX_RULES, MailRule, MailRuleResult, mail_rules, set_mail_rules,
 };
-pub use policy::policy_violation;
+pub use policy::{is_external, policy_violation};
 pub use script_store::{
     MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, has_rules, scripts,
 };
-pub use sieve_interpreter::{
-    FileIntoTarget, MAX_SCRIPT_SIZE, SieveAction, SieveHost, SieveInput, SieveResult, SieveScript,
-    extensions,
-};
+pub use sieve_actions::{DuplicateId, SieveAction, SieveHost, SieveInput, SieveResult};
+pub use sieve_interpreter::{MAX_SCRIPT_SIZE, SieveScript, extensions};
 pub use user_rules::{Action, OutOfOffice, UserRule, UserRules};
 
 /// The environment item (RFC 5183) that is "yes" or "no" according to [`SieveInput::is_internal`].

@@ -18,6 +18,7 @@ mod relay_hosts;
 mod restrictions;
 mod send_as;
 mod sieve;
+mod sieve_actions;
 mod spam;
 mod submission_service;
 mod support;

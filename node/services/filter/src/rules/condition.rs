@@ -8,7 +8,7 @@ use posthouse_mime::{Header, decode_words};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::sieve_strings::{quote_string, quote_string_list};
+use super::sieve_syntax::{quote_string, quote_string_list};
 use crate::attachments::AttachmentKind;
 
 /// Maximum number of bytes of body text that are searched.

@@ -3,14 +3,18 @@
 
 use posthouse_directory::{AccountId, Directory, UserPermissions};
 
-use super::{SieveAction, SieveResult, UserRules, WEB_UI_SCRIPT, scripts};
+use super::{
+    SieveAction, SieveResult, UserRules, WEB_UI_SCRIPT, scripts, sieve_actions::redirect_address,
+    sieve_syntax::Syntax,
+};
 
 fn domain_policy(directory: &Directory, user: AccountId) -> UserPermissions {
     let domain = directory.account(user).map(|account| account.domain);
     domain.map(|domain| directory.appearance(domain).allow).unwrap_or_default()
 }
 
-fn is_external(directory: &Directory, address: &str) -> bool {
+/// Returns whether an address is outside the local domains.
+pub fn is_external(directory: &Directory, address: &str) -> bool {
     address.rsplit_once('@').is_none_or(|(_, host)| directory.domain_by_name(host.trim()).is_none())
 }
 
@@ -20,26 +24,34 @@ fn is_external(directory: &Directory, address: &str) -> bool {
 pub fn policy_violation(directory: &Directory, user: AccountId, script: &str) -> Option<String> {
     const NO_RULES: &str = "your administrator has disabled mail rules";
     let allow = domain_policy(directory, user);
-    // The forwarding targets of a hand-written script are known only when it runs.
-    let Some(submitted) = UserRules::from_script(script) else {
-        return (!allow.rules()).then(|| NO_RULES.to_owned());
-    };
-    let stored = scripts(directory, user.0).into_iter().find(|script| script.name == WEB_UI_SCRIPT);
-    let before = stored.and_then(|script| UserRules::from_script(&script.text)).unwrap_or_default();
-    if !allow.rules() && submitted.rules.iter().any(|rule| !before.rules.contains(rule)) {
-        return Some(NO_RULES.to_owned());
+    let stored = scripts(directory, user.0);
+    if !allow.rules() {
+        let before = stored.iter().find(|script| script.name == WEB_UI_SCRIPT);
+        let before = before.and_then(|script| UserRules::from_script(&script.text));
+        let before = before.unwrap_or_default().rules;
+        let submitted = UserRules::from_script(script);
+        if submitted.is_none_or(|new| new.rules.iter().any(|rule| !before.contains(rule))) {
+            return Some(NO_RULES.to_owned());
+        }
     }
-    let existing = before.forwarding_addresses();
+    if allow.forward_outside() {
+        return None;
+    }
+    let existing: Vec<_> = stored.iter().flat_map(|one| constant_redirects(&one.text)).collect();
     let is_refused = |to: &String| !existing.contains(to) && is_external(directory, to);
-    let to = submitted
-        .forwarding_addresses()
-        .into_iter()
-        .find(is_refused)
-        .filter(|_| !allow.forward_outside())?;
+    let to = constant_redirects(script).into_iter().find(is_refused)?;
     Some(format!(
         "your administrator does not allow rules to forward mail to external addresses, such as \
          {to}"
     ))
+}
+
+/// Returns the addresses to which a script can redirect mail, except those that it computes.
+fn constant_redirects(script: &str) -> Vec<String> {
+    let syntax = Syntax::parse(script).unwrap_or_default();
+    let redirects = syntax.calls().filter(|call| call.name == "redirect");
+    let texts = redirects.flat_map(|call| call.positional(0)).filter(|to| syntax.is_constant(to));
+    texts.filter_map(|to| redirect_address(to).ok()).collect()
 }
 
 impl SieveResult {
@@ -54,11 +66,23 @@ impl SieveResult {
             }
             _ => allow.rules(),
         });
-        let is_kept = self.actions.iter().any(|action| {
-            matches!(action, SieveAction::Keep { .. } | SieveAction::FileInto { .. })
-        });
-        if !is_kept && (self.actions.len() < original_count || !allow.rules()) {
-            self.actions.push(SieveAction::Keep { flags: Vec::new() });
+        if !allow.rules() {
+            self.warnings.clear();
         }
+        if self.actions.len() < original_count || !allow.rules() {
+            self.keep_unless_stored();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn constant_redirects_are_found_in_all_branches() {
+        let script = r#"require ["variables", "copy"]; # redirect "comment@x.test";
+            if false { redirect :copy "A <a@X.test>"; } else { redirect "${name}@x.test"; }"#;
+        assert_eq!(constant_redirects(script), ["a@x.test"]);
     }
 }

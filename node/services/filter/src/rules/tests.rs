@@ -1,3 +1,6 @@
+mod extensions;
+mod replies;
+
 use super::*;
 
 struct TestHost(Vec<&'static str>);
@@ -5,6 +8,22 @@ struct TestHost(Vec<&'static str>);
 impl SieveHost for TestHost {
     fn has_folder(&self, name: &str) -> bool {
         self.0.contains(&name)
+    }
+
+    fn has_special_use(&self, folder: Option<&str>, attribute: &str) -> bool {
+        attribute == "\\Archive" && folder.is_none_or(|name| name == "Bills")
+    }
+
+    fn is_own_address(&self, address: &str) -> bool {
+        address == "a.berg@us.test"
+    }
+
+    fn may_send_as(&self, address: &str) -> bool {
+        address == "team@us.test"
+    }
+
+    fn is_external(&self, address: &str) -> bool {
+        !address.ends_with("@us.test")
     }
 
     fn is_duplicate(&self, id: &str) -> bool {
@@ -34,10 +53,10 @@ fn mail(message: &str) -> SieveInput<'_> {
         message: message.as_bytes(),
         sender: "bob@out.test",
         recipient: "anna@us.test",
-        header_recipient: "anna@us.test",
         owner: "anna@us.test",
-        is_junk: false,
-        is_internal: false,
+        owner_name: "Anna Berg",
+        host: "mx1.us.test",
+        ..SieveInput::default()
     }
 }
 
@@ -213,7 +232,7 @@ fn user_rules_round_trip_until_the_script_is_edited() {
         .collect();
     assert_eq!(folders, ["Bills/2026", "Bills"], "{actions:?}");
     let reply = actions.iter().find_map(|action| match action {
-        SieveAction::Vacation { to, message } => {
+        SieveAction::Vacation { to, message, .. } => {
             Some((to.as_str(), String::from_utf8_lossy(message)))
         }
         _ => None,
@@ -334,19 +353,9 @@ fn any_quoted_text_reaches_the_interpreter_unchanged() {
         let random = *blake3::hash(&seed.to_le_bytes()).as_bytes();
         let picks = &random[1..=1 + usize::from(random[0] % 10)];
         let text: String = picks.iter().map(|pick| PIECES[usize::from(pick % 16)]).collect();
-        let script = format!("require \"reject\"; reject {};", sieve_strings::quote_string(&text));
-        assert!(sieve_strings::rewrite(&script).len() <= script.len() * sieve_strings::MAX_GROWTH);
+        let script = format!("require \"reject\"; reject {};", sieve_syntax::quote_string(&text));
         let actions = run(&script, MESSAGE, false).map(|result| result.actions);
         assert_eq!(actions, Ok(vec![SieveAction::Reject(text)]), "{script}");
-    }
-    let seed = b"require \"reject\"; /* a */ # b\r\nif header :is \"c\" \"${d}\\\\\" { reject text:\r\ne\r\n.\r\n; }";
-    for script in crate::fuzz::mutated(seed, 1_000) {
-        let script = String::from_utf8_lossy(&script);
-        assert_eq!(
-            sieve_strings::rewrite(&script).lines().count(),
-            script.lines().count(),
-            "{script}"
-        );
     }
 }
 

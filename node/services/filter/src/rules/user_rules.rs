@@ -6,7 +6,7 @@ use std::fmt::Write;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Condition, ENV_INTERNAL, sieve_strings::quote_string};
+use super::{Condition, ENV_INTERNAL, sieve_syntax::quote_string};
 
 /// The first line of a script that the web UI generated.
 const GENERATED_MARKER: &str =

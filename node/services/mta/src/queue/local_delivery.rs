@@ -184,11 +184,13 @@ impl QueueContext {
         let deliveries = by_store.into_iter().map(|(target, by_address)| async move {
             let mut outcomes = MailboxOutcomes::new();
             for (address, mailboxes) in by_address {
-                let address = address.filter(|_| adds_field);
-                let copy = with_delivered_to(&message.0, address.as_deref());
+                let address = address.as_deref();
+                let copy = with_delivered_to(&message.0, address.filter(|_| adds_field));
                 let copy = copy.map_or_else(|| message.clone(), |copy| Message(copy.into()));
                 let copy = SpooledMessage { message: &copy, ..spooled };
-                outcomes.extend(self.deliver_to_store(target, copy, mailboxes, invitation).await);
+                outcomes.extend(
+                    self.deliver_to_store(target, copy, address, mailboxes, invitation).await,
+                );
             }
             outcomes
         });

@@ -43,11 +43,13 @@ struct StoreDelivery<'a> {
 }
 
 impl QueueContext {
-    /// Delivers to the mailboxes of one store.
+    /// Delivers to the mailboxes of one store. `rcpt` is the address through which all of them were
+    /// reached, or `None` if each was reached through its own.
     pub(super) async fn deliver_to_store(
         &self,
         target: GroupId,
         spooled: SpooledMessage<'_>,
+        rcpt: Option<&str>,
         mailboxes: BTreeMap<MailboxId, String>,
         invitation: Option<InvitationTargets<'_>>,
     ) -> MailboxOutcomes {
@@ -59,7 +61,7 @@ impl QueueContext {
             placements: HashMap::new(),
             outcomes: MailboxOutcomes::new(),
         };
-        delivery.choose_folders().await;
+        delivery.choose_folders(rcpt).await;
         if let Some(invitation) = invitation {
             delivery.update_calendars(invitation).await;
         }
@@ -73,7 +75,7 @@ impl QueueContext {
 
 impl StoreDelivery<'_> {
     /// Chooses the folders in each mailbox, by its Sieve scripts if it has any.
-    async fn choose_folders(&mut self) {
+    async fn choose_folders(&mut self, rcpt: Option<&str>) {
         let (context, store) = (self.context, self.target);
         let SpooledMessage { delivery, entry, message, .. } = self.spooled;
         let directory = &context.directory;
@@ -90,8 +92,16 @@ impl StoreDelivery<'_> {
                 self.placements.insert(mailbox, placed);
                 continue;
             }
-            let incoming =
-                IncomingMessage { store, delivery, entry, mailbox, address: &address, message };
+            let rcpt = rcpt.unwrap_or(&address);
+            let incoming = IncomingMessage {
+                store,
+                delivery,
+                entry,
+                mailbox,
+                address: &address,
+                rcpt,
+                message,
+            };
             match context.run_sieve(&incoming).await {
                 Ok(placed) if placed.is_empty() => {
                     self.pending.remove(&mailbox);

@@ -1,0 +1,81 @@
+//! Tests for what Sieve scripts see at delivery, and for actions that cannot be carried out.
+
+use posthouse_filter::rules::StoredScript;
+use uuid::Uuid;
+
+use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
+
+async fn set_script(site: &TestServer, owner: Uuid, text: &str) {
+    let script = StoredScript { name: "x".into(), text: text.into(), active: true };
+    site.change(script.put(owner)).await;
+}
+
+/// Sends a message and waits until the queue has processed it and everything that it caused.
+async fn deliver(site: &TestServer, to: &str, subject: &str) {
+    let message = format!(
+        "From: pal@far.test\r\nTo: {to}\r\nSubject: {subject}\r\nMessage-ID: <{subject}@far.test>\r\n\r\nx\r\n"
+    );
+    let reply = site.transfer().await.mail("pal@far.test", &[to], &message).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn envelope_recipient_is_the_address_of_the_rcpt_command() {
+    let site = TestServer::new().await;
+    let script = r#"require ["envelope", "subaddress", "fileinto", "mailbox"];
+        if envelope :detail :is "to" "shop" { fileinto :create "INBOX/Shop"; }
+        elsif header :is "subject" "two" { keep; fileinto "Inbox.Shop"; }"#;
+    set_script(&site, site.mailbox("anna").0, script).await;
+    deliver(&site, "anna+shop@example.test", "one").await;
+    deliver(&site, "anna@example.test", "two").await;
+    assert_eq!(site.folder("anna", "INBOX/Shop").await.len(), 2);
+    let inbox = site.inbox("anna").await;
+    assert!(matches!(&*inbox, [one] if one.contains("Subject: two")), "{inbox:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn failed_actions_are_tracked_and_reported_to_the_owner() {
+    let site = TestServer::new().await;
+    let cases = [
+        (r#"require "fileinto"; fileinto "Absent";"#, "the folder \"Absent\" does not exist"),
+        (r#"redirect "gerd.far.test";"#, "\"gerd.far.test\" is not a valid email address"),
+    ];
+    for (index, (script, reason)) in cases.into_iter().enumerate() {
+        set_script(&site, site.mailbox("anna").0, script).await;
+        deliver(&site, "anna@example.test", &format!("first{index}")).await;
+        deliver(&site, "anna@example.test", &format!("second{index}")).await;
+        site.wait_for_event("anna@example.test", |event| event.text.contains(reason)).await;
+        let inbox = site.inbox("anna").await;
+        let notifications = inbox.iter().filter(|text| text.contains(reason)).count();
+        assert_eq!((notifications, inbox.len()), (1, 3 * (index + 1)), "{inbox:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn vacation_files_a_copy_of_the_reply() {
+    let site = TestServer::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, WELL_BEHAVED).await;
+    let script = r#"require ["vacation", "fcc", "mailbox"];
+        vacation :from "ben@example.test" :fcc "Replies" :create "On holiday";"#;
+    set_script(&site, site.mailbox("anna").0, script).await;
+    deliver(&site, "anna+shop@example.test", "one").await;
+    for messages in [hop.wait(1).await, site.folder("anna", "Replies").await] {
+        let [reply] = &*messages else { panic!("{messages:?}") };
+        assert!(reply.contains("On holiday") && !reply.contains("ben@example.test"), "{reply}");
+        assert!(reply.contains("<anna@example.test>") && !reply.contains("@localhost>"), "{reply}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn global_script_tracks_duplicates_when_a_user_script_follows() {
+    let site = TestServer::new().await;
+    let global = r#"require "duplicate"; if duplicate :uniqueid "alert" { discard; }"#;
+    set_script(&site, Uuid::nil(), global).await;
+    set_script(&site, site.mailbox("anna").0, "keep;").await;
+    deliver(&site, "anna@example.test", "one").await;
+    deliver(&site, "anna@example.test", "two").await;
+    let inbox = site.inbox("anna").await;
+    assert!(matches!(&*inbox, [one] if one.contains("Subject: one")), "{inbox:?}");
+}

@@ -1,0 +1,163 @@
+//! Carries out the actions of a script, and reports what happened.
+
+use posthouse_filter::rules::{FileIntoTarget, SieveAction, SieveResult};
+use posthouse_store::{DeliveryFolder, FolderDelivery, FolderUse};
+
+use super::{
+    IncomingMessage,
+    environment::{SieveEnvironment, log_warnings},
+    folders::parse_flags,
+};
+use crate::{queue::QueueContext, tracking::EventKind};
+
+const JUNK: DeliveryFolder = DeliveryFolder::SpecialUse(FolderUse::Junk);
+
+pub(super) struct ActionRunner<'a> {
+    context: &'a QueueContext,
+    incoming: &'a IncomingMessage<'a>,
+    /// The primary address of the mailbox owner.
+    primary: &'a str,
+    default_folder: DeliveryFolder,
+    environment: SieveEnvironment,
+    placements: Vec<FolderDelivery>,
+    /// What the rules did, as phrases for message tracking.
+    done: Vec<String>,
+    /// The actions that could not be carried out.
+    warnings: Vec<String>,
+}
+
+impl<'a> ActionRunner<'a> {
+    pub(super) fn new(
+        context: &'a QueueContext,
+        incoming: &'a IncomingMessage<'a>,
+        primary: &'a str,
+        default_folder: FolderUse,
+        environment: SieveEnvironment,
+    ) -> Self {
+        let default_folder = DeliveryFolder::SpecialUse(default_folder);
+        let (placements, done, warnings) = (Vec::new(), Vec::new(), Vec::new());
+        Self { context, incoming, primary, default_folder, environment, placements, done, warnings }
+    }
+
+    /// Returns the placements of the message. An error means that delivery must be retried.
+    pub(super) async fn run(mut self, result: SieveResult) -> Result<Vec<FolderDelivery>, String> {
+        let is_first = self.context.claim_once_actions(self.incoming, &result).await?;
+        let is_notable = !result.is_plain_keep() || !result.spam_redirects.is_empty();
+        self.warnings = result.warnings;
+        for action in result.actions {
+            match action {
+                SieveAction::Keep { flags } => {
+                    self.place(self.default_folder, &flags, "kept the message".to_owned());
+                }
+                SieveAction::FileInto { folder, flags } => self.file_into(&folder, &flags).await?,
+                SieveAction::Reject(_) => {
+                    self.place(JUNK, &[], "rejected the message (filed into Junk)".to_owned());
+                }
+                SieveAction::Redirect(to) => self.redirect(&to).await?,
+                SieveAction::Vacation { to, message, copy } if is_first => {
+                    self.context.send_vacation_reply(self.incoming, &to, &message).await?;
+                    self.done.push("sent an automatic reply".to_owned());
+                    if let Some((folder, flags)) = copy {
+                        self.file_reply(&folder, &flags, message).await?;
+                    }
+                }
+                SieveAction::Vacation { .. } => {}
+            }
+        }
+        for to in result.spam_redirects {
+            self.done.push(format!("did not forward the message to {to} because it is spam"));
+        }
+        if is_notable || !self.warnings.is_empty() {
+            self.track();
+        }
+        self.report_warnings().await;
+        Ok(self.placements)
+    }
+
+    fn placement(&self, destination: DeliveryFolder, flags: &[String]) -> FolderDelivery {
+        let recipient = self.incoming.recipient();
+        FolderDelivery { recipient, destination, flags: parse_flags(flags) }
+    }
+
+    fn place(&mut self, destination: DeliveryFolder, flags: &[String], done: String) {
+        self.placements.push(self.placement(destination, flags));
+        self.done.push(done);
+    }
+
+    /// Returns the folder and its name. A missing folder is recorded as a warning.
+    async fn resolve(
+        &mut self,
+        target: &FileIntoTarget,
+    ) -> Result<Option<(DeliveryFolder, String)>, String> {
+        let folders = &self.environment.folders;
+        let found = self.context.resolve_folder(self.incoming.mailbox, folders, target).await?;
+        if found.is_none() {
+            let reason = if target.create { "cannot be created" } else { "does not exist" };
+            self.warnings.push(format!("the folder {:?} {reason}", target.name));
+        }
+        Ok(found)
+    }
+
+    async fn file_into(&mut self, target: &FileIntoTarget, flags: &[String]) -> Result<(), String> {
+        let (destination, done) = match self.resolve(target).await? {
+            Some((folder, name)) => (folder, format!("filed the message into {name:?}")),
+            None => (self.default_folder, "kept the message".to_owned()),
+        };
+        self.place(destination, flags, done);
+        Ok(())
+    }
+
+    async fn file_reply(
+        &mut self,
+        target: &FileIntoTarget,
+        flags: &[String],
+        reply: Vec<u8>,
+    ) -> Result<(), String> {
+        let Some((folder, name)) = self.resolve(target).await? else { return Ok(()) };
+        let placement = self.placement(folder, flags);
+        match self.context.file_reply(self.incoming, placement, reply).await? {
+            true => self.done.push(format!("filed a copy of the reply into {name:?}")),
+            false => self.warnings.push("the mailbox is too full for a copy of the reply".into()),
+        }
+        Ok(())
+    }
+
+    async fn redirect(&mut self, to: &str) -> Result<(), String> {
+        let (context, incoming, primary) = (self.context, self.incoming, self.primary);
+        if context.may_forward(incoming, primary, to).await {
+            context.redirect(incoming, primary, to).await?;
+            self.done.push(format!("forwarded the message to {to}"));
+            return Ok(());
+        }
+        // The forwarding limit has its own notification, and a loop is no error of this script.
+        if context.is_restricted(incoming, to) {
+            self.warnings.push(format!("this account is not allowed to send mail to {to}"));
+        }
+        let done = format!("kept the message because forwarding to {to} was not allowed");
+        self.place(self.default_folder, &[], done);
+        Ok(())
+    }
+
+    fn track(&mut self) {
+        let is_stored = !self.placements.is_empty();
+        self.done.extend((!is_stored).then(|| "kept no copy".to_owned()));
+        let mut text = format!("The mailbox's mail rules {}.", self.done.join(", "));
+        if !self.warnings.is_empty() {
+            text += &format!(" Some actions failed: {}.", self.warnings.join("; "));
+        }
+        let kind = if is_stored { EventKind::Sorted } else { EventKind::Discarded };
+        let is_junk = is_stored && self.placements.iter().all(|one| one.destination == JUNK);
+        self.context.track(self.incoming, kind, is_junk, &text);
+    }
+
+    async fn report_warnings(&self) {
+        let Self { context, incoming, primary, warnings, .. } = self;
+        if !self.environment.is_own_script {
+            log_warnings(primary, warnings);
+        } else if !warnings.is_empty() {
+            let summary = "Some actions of your mail rules could not be carried out. A message \
+                that cannot be filed or forwarded stays in your mailbox. The errors were:";
+            context.notify_script_errors(incoming, primary, summary, warnings).await;
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Runs the scripts that apply to a mailbox, and answers their queries.
+
+use posthouse_directory::{AccountId, Directory, DomainId};
+use posthouse_filter::rules::{
+    SieveHost, SieveInput, SieveResult, SieveScript, active_script, find_folder, is_external,
+    parse_special_use, scripts,
+};
+use posthouse_store::{DeliveryId, Folder};
+use uuid::Uuid;
+
+/// The ephemeral key space that records actions which must happen only once.
+pub(super) const DEDUP_SPACE: &str = "mail rules";
+
+pub(super) fn dedup_key(owner: AccountId, id: &str) -> Vec<u8> {
+    let hash = blake3::hash(id.as_bytes());
+    [owner.0.as_bytes().as_slice(), hash.as_bytes().get(..16).unwrap_or_default()].concat()
+}
+
+/// Returns the owners and texts of the active scripts of the administrator, the domain and the user.
+pub(super) fn active_scripts(
+    directory: &Directory,
+    domain: DomainId,
+    user: AccountId,
+) -> Vec<(Uuid, String)> {
+    let script = |owner| Some((owner, active_script(directory, owner)?.text));
+    [Uuid::nil(), domain.0, user.0].into_iter().filter_map(script).collect()
+}
+
+/// The mailbox state that an owner's scripts can query.
+pub(super) struct SieveEnvironment {
+    pub(super) directory: Directory,
+    pub(super) owner: AccountId,
+    pub(super) folders: Vec<Folder>,
+    pub(super) delivery: DeliveryId,
+    /// The script that is running, or that ran last, is the owner's and not an administrator's.
+    pub(super) is_own_script: bool,
+}
+
+impl SieveEnvironment {
+    /// Runs the scripts in order, until one does anything other than keep the message.
+    pub(super) fn run_scripts(
+        &mut self,
+        texts: Vec<(Uuid, String)>,
+        mail: &SieveInput<'_>,
+    ) -> Result<SieveResult, String> {
+        let mut result = SieveResult::default();
+        for (script_owner, text) in texts {
+            self.is_own_script = script_owner == self.owner.0;
+            let earlier = result;
+            result = SieveScript::compile_stored(&text)?.run(mail, self)?;
+            result.duplicate_ids.extend(earlier.duplicate_ids);
+            result.spam_redirects.extend(earlier.spam_redirects);
+            if self.is_own_script {
+                result.apply_policy(&self.directory, self.owner);
+            } else {
+                log_warnings(mail.owner, &std::mem::take(&mut result.warnings));
+            }
+            if !result.is_plain_keep() {
+                break;
+            }
+        }
+        Ok(result)
+    }
+}
+
+/// Logs the problems of an administrator's script, which the mailbox owner cannot correct.
+pub(super) fn log_warnings(user: &str, warnings: &[String]) {
+    for warning in warnings {
+        tracing::warn!(target: "warning", user, warning, "an action of a global or domain Sieve script failed");
+    }
+}
+
+impl SieveHost for SieveEnvironment {
+    fn has_folder(&self, name: &str) -> bool {
+        find_folder(&self.folders, name).is_some()
+    }
+
+    fn has_special_use(&self, folder: Option<&str>, attribute: &str) -> bool {
+        let purpose = parse_special_use(attribute);
+        let has_use = |folder: &Folder| folder.is_present() && Some(folder.purpose) == purpose;
+        match folder {
+            Some(name) => find_folder(&self.folders, name).is_some_and(has_use),
+            None => self.folders.iter().any(has_use),
+        }
+    }
+
+    fn is_own_address(&self, address: &str) -> bool {
+        // The right to send as a group does not make mail to that group personal.
+        self.directory.may_send_as(self.owner, address)
+            && self.directory.group_to_send_as(self.owner, address).is_none()
+    }
+
+    fn may_send_as(&self, address: &str) -> bool {
+        !self.is_own_script || self.directory.may_send_as(self.owner, address)
+    }
+
+    fn is_external(&self, address: &str) -> bool {
+        is_external(&self.directory, address)
+    }
+
+    fn is_duplicate(&self, id: &str) -> bool {
+        let recorded = self.directory.ephemeral(DEDUP_SPACE, &dedup_key(self.owner, id));
+        recorded.is_some_and(|by| *by != self.delivery.0.to_be_bytes())
+    }
+
+    fn script(&self, name: &str, global: bool) -> Option<SieveScript> {
+        let owner = if global { Uuid::nil() } else { self.owner.0 };
+        let found =
+            scripts(&self.directory, owner).into_iter().find(|script| script.name == name)?;
+        SieveScript::compile_stored(&found.text).ok()
+    }
+}

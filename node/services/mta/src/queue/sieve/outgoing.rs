@@ -1,0 +1,167 @@
+//! Sends the messages that scripts generate: redirects, automatic replies and error notifications.
+
+use posthouse_directory::{AccountId, DeliveryTarget};
+use posthouse_filter::rules::active_script;
+use posthouse_mime::Header;
+use posthouse_store::{
+    Envelope, FolderDelivery, Message, Refusal, RelayRecipient, Request, Response,
+};
+
+use super::IncomingMessage;
+use crate::{
+    message::{DEVICE_FIELD, Notification, strip_delivery_fields},
+    queue::{QueueContext, delivery_id::derive_id},
+};
+
+const DAY: u64 = 24 * 3_600_000;
+/// The header field that is added to redirected mail to detect loops.
+const LOOP_FIELD: &str = "X-Loop";
+
+impl QueueContext {
+    /// Returns whether the restrictions on the owner's mail exclude this recipient.
+    pub(super) fn is_restricted(&self, incoming: &IncomingMessage<'_>, to: &str) -> bool {
+        let mut target = vec![DeliveryTarget::Remote(to.to_owned())];
+        let limited =
+            self.directory.apply_mail_limits(Some(AccountId(incoming.mailbox.0)), &mut target);
+        !limited.is_ok_and(|limited| !limited.any())
+    }
+
+    /// Returns whether a redirect is allowed. Loops are refused, as are external redirects by a
+    /// user who is restricted to the local domain or has reached the forwarding limit.
+    pub(super) async fn may_forward(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        primary: &str,
+        to: &str,
+    ) -> bool {
+        let header = Header::parse(&incoming.message.0);
+        let is_own_loop = |field| header.text(&field).trim().eq_ignore_ascii_case(primary);
+        if header.all(LOOP_FIELD).any(is_own_loop) || self.is_restricted(incoming, to) {
+            return false;
+        }
+        let host = to.rsplit_once('@').map_or("", |(_, host)| host);
+        let delivery = incoming.derive_id(&format!("forward {to}"));
+        self.directory.domain_by_name(host).is_some()
+            || self.outbound_limiter.may_forward(AccountId(incoming.mailbox.0), delivery).await
+    }
+
+    /// Redirects the message with the script's owner as the envelope sender, so that bounces go to
+    /// the owner.
+    pub(super) async fn redirect(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        primary: &str,
+        to: &str,
+    ) -> Result<(), String> {
+        let mut envelope = incoming.entry.envelope.clone();
+        if !envelope.sender.is_empty() {
+            primary.clone_into(&mut envelope.sender);
+        }
+        envelope.utf8 |= !to.is_ascii();
+        let head = format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {primary}\r\n", envelope.sender);
+        let message = [head.as_bytes(), strip_delivery_fields(&incoming.message.0)].concat();
+        self.enqueue(incoming, &format!("forward {to}"), envelope, to, message).await
+    }
+
+    pub(super) async fn send_vacation_reply(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        to: &str,
+        message: &[u8],
+    ) -> Result<(), String> {
+        let envelope = Envelope {
+            sender: String::new(),
+            envelope_id: None,
+            return_full: false,
+            eight_bit: !message.is_ascii(),
+            utf8: !to.is_ascii(),
+        };
+        let message = [b"Return-Path: <>\r\n", DEVICE_FIELD.as_bytes(), message].concat();
+        self.enqueue(incoming, &format!("answer {to}"), envelope, to, message).await
+    }
+
+    async fn enqueue(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        action: &str,
+        envelope: Envelope,
+        to: &str,
+        message: Vec<u8>,
+    ) -> Result<(), String> {
+        let request = Request::DeliverOnce {
+            delivery: incoming.derive_id(action),
+            envelope,
+            local: Vec::new(),
+            relay: vec![RelayRecipient { address: to.to_owned(), original: None, notify: 2 }],
+            message: Message(message.into()),
+        };
+        match self.stores.request_in(incoming.store, request).await {
+            Ok(Response::Accepted { .. }) => Ok(()),
+            Ok(other) => Err(format!("the store rejected a message: {other:?}")),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Stores the copy of an automatic reply. Returns `false` if the mailbox is full.
+    pub(super) async fn file_reply(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        placement: FolderDelivery,
+        message: Vec<u8>,
+    ) -> Result<bool, String> {
+        let request = Request::DeliverTo {
+            delivery: incoming.derive_id("file reply"),
+            envelope: Envelope { sender: String::new(), ..incoming.entry.envelope.clone() },
+            local: vec![placement],
+            relay: Vec::new(),
+            message: Message(message.into()),
+        };
+        match self.stores.without_archiving().request_in(incoming.store, request).await {
+            Ok(Response::Accepted { .. }) => Ok(true),
+            Ok(Response::Refused(Refusal::OverQuota(_))) => Ok(false),
+            Ok(other) => Err(format!("the store rejected a message: {other:?}")),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Notifies the owner that a script or some of its actions failed. `summary` introduces the
+    /// errors. The owner is notified once a day, and again after changing the script.
+    pub(super) async fn notify_script_errors(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        primary: &str,
+        summary: &str,
+        errors: &[String],
+    ) {
+        tracing::info!(target: "warning", user = primary, error = errors.join("; "), "the user's Sieve script failed");
+        let now = self.env.clock.now();
+        let text = format!(
+            "{summary}\n\n    {}\n\n\
+             Open your rules in the webmail settings, or in the client that you use to edit \
+             them, correct them and save them again.",
+            errors.join("\n    ")
+        );
+        let script = active_script(&self.directory, incoming.mailbox.0).unwrap_or_default().text;
+        let message = Notification {
+            host: &self.host,
+            id: self.env.random.u128(),
+            at: now,
+            from: primary,
+            to: primary,
+            subject: "Your mail rules could not be applied",
+            text: &text,
+        }
+        .build();
+        let envelope = Envelope { sender: String::new(), ..incoming.entry.envelope.clone() };
+        let request = Request::DeliverOnce {
+            delivery: derive_id(&format!("{} rules {} {script}", incoming.mailbox.0, now.0 / DAY)),
+            envelope,
+            local: vec![incoming.recipient()],
+            relay: Vec::new(),
+            message: Message(message.into()),
+        };
+        if let Err(error) = self.stores.request(request).await {
+            tracing::debug!(target: "debug", %error, "cannot notify the user of a Sieve error");
+        }
+    }
+}
