@@ -1,6 +1,7 @@
 //! The CREATE, DELETE, RENAME, SUBSCRIBE and UNSUBSCRIBE commands.
 
 use posthouse_directory::{AccountId, ShareAccess};
+use posthouse_filter::rules::follow_folder_rename;
 use posthouse_mailbox::{MailboxView, activity_log::ActivityLogAction, ancestors};
 use posthouse_store::{FolderUse, Refusal, Request, Response};
 
@@ -69,8 +70,14 @@ impl<P: SessionBackend> ImapSession<P> {
         let entry = ActivityLogAction::FolderRenamed { from: &from.name, to: &to.name }.entry();
         let mailbox = from.mailbox;
         let parent = self.acl_parent(&to).await?;
-        self.call_store(Request::RenameFolder { mailbox, from: from.name, to: to.name.clone() })
-            .await?;
+        let request =
+            Request::RenameFolder { mailbox, from: from.name.clone(), to: to.name.clone() };
+        self.call_store(request).await?;
+        // The folder has been renamed, so a failure to update the mail rules is ignored.
+        let directory = self.backend.directory();
+        let rules =
+            directory.map(|all| follow_folder_rename(all, from.owner(), &from.name, &to.name));
+        let _ = self.apply_directory_changes(rules.unwrap_or_default()).await;
         self.record_audit_entry(mailbox, entry).await;
         // The renamed folder keeps its own rights. Any ancestors that the rename created still need
         // their initial rights.

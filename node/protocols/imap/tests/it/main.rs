@@ -3,6 +3,7 @@
 
 mod attacks;
 mod guide;
+mod mail_rules;
 mod scenarios;
 mod searching;
 mod sharing;

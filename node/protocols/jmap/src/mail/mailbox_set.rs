@@ -1,6 +1,7 @@
 //! `Mailbox/set` (RFC 8621 §2.5).
 
-use posthouse_directory::Change;
+use posthouse_directory::{AccountId, Change};
+use posthouse_filter::rules::follow_folder_rename;
 use posthouse_mailbox::{activity_log::ActivityLogAction, is_descendant};
 use posthouse_store::{
     EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal, Request, Response,
@@ -318,6 +319,12 @@ impl FolderTree {
         let request = Request::RenameFolder { mailbox: account.mailbox(), from, to: to.clone() };
         self.store_request(request).await?;
         self.mail.record_activity_log_entry(entry).await;
+        let owner = AccountId(account.mailbox().0);
+        let rules = follow_folder_rename(&context.directory, owner, &folder.name, &to);
+        if !rules.is_empty() {
+            // The folder has been renamed, so a failure to update the mail rules is ignored.
+            let _ = context.directory.change(self.mail.viewer.actor(), Change::All(rules)).await;
+        }
         Ok(to)
     }
 

@@ -6,6 +6,7 @@ mod fixtures;
 mod groupware;
 mod image_client;
 mod mail;
+mod mail_rules;
 mod mailboxes;
 mod requests;
 mod sending;
