@@ -41,9 +41,20 @@ pub(crate) fn organizer(item: Component<'_>) -> Option<String> {
     item.property("ORGANIZER").and_then(email_address)
 }
 
-/// Returns the ATTENDEE property that has one of `addresses`.
+/// Returns the ATTENDEE property that has one of `addresses`. A client may add a second property to
+/// carry its reply, so a property with a reply is preferred.
 pub(crate) fn find_attendee<'c>(item: Component<'c>, addresses: &[String]) -> Option<Property<'c>> {
-    item.properties_named("ATTENDEE").find(|line| has_any_address(*line, addresses))
+    let own = item.properties_named("ATTENDEE").filter(|line| has_any_address(*line, addresses));
+    own.min_by_key(|line| partstat(*line) == NEEDS_ACTION)
+}
+
+/// The PARTSTAT of an attendee who has not replied.
+pub(crate) const NEEDS_ACTION: &str = "NEEDS-ACTION";
+
+/// Returns the PARTSTAT of an attendee in upper case.
+pub(crate) fn partstat(line: Property<'_>) -> String {
+    let status = line.parameter("PARTSTAT").map(|status| status.trim().to_ascii_uppercase());
+    status.filter(|status| !status.is_empty()).unwrap_or_else(|| NEEDS_ACTION.into())
 }
 
 /// Returns the CN parameter, or else the address.

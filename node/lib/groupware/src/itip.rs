@@ -1,21 +1,31 @@
 //! iTIP scheduling (RFC 5546, RFC 6638): generates the messages that a change to an event requires,
 //! and applies incoming messages.
 
+mod address;
 mod attendee;
+mod cancel;
 mod meeting;
+mod merge;
 pub(crate) mod object;
 mod organizer;
 mod partstat;
 mod personal;
 mod receive;
+mod refresh;
+mod reply;
 mod state;
+mod status;
 
 #[cfg(test)]
 mod tests;
 
+pub use address::{with_attendee_address, with_member};
+pub use merge::{after_removal, cancel_sequence};
 pub use partstat::{ParticipationStatus, with_partstat};
-pub use receive::{IgnoreReason, ReceiveResult, receive};
+pub use receive::{IgnoreReason, ReceiveResult, receive, receive_external};
+pub use refresh::refresh_attendees;
 pub use state::{next_stamp, with_last_sent};
+pub use status::with_schedule_status;
 
 use crate::{
     calendar::Calendar,
@@ -162,7 +172,11 @@ pub fn on_store(
     let before = old.as_ref().and_then(|old| old.organizer.as_ref());
     let after = new.organizer.as_ref();
     let mut scheduled = match (owner.has_address(before), owner.has_address(after)) {
-        (false, true) if before.is_some() => Err(SchedulingError::OrganizerChanged),
+        (false, true) if old.as_ref().is_some_and(|old| attendee::is_invited(old, owner)) => {
+            Err(SchedulingError::OrganizerChanged)
+        }
+        // The attendees of an event that the owner takes over have no invitation from the owner.
+        (false, true) if before.is_some() => organizer::on_store(None, &new, owner),
         (true, false) if after.is_some() => Err(SchedulingError::OrganizerChanged),
         (true, _) | (_, true) => organizer::on_store(old.as_ref(), &new, owner),
         _ if after.is_some() => attendee::on_store(old.as_ref(), &new, owner),
@@ -177,6 +191,33 @@ pub fn on_store(
         scheduled.replacement = recorded.or(scheduled.replacement);
     }
     Ok(scheduled)
+}
+
+/// Computes the scheduling effects of storing `new` as an update from the organizer that the owner's
+/// client has applied. Returns `None` if `new` is no such update, because its SEQUENCE is not higher.
+///
+/// The server cannot apply every message from an external organizer itself, so the caller tries
+/// this function when [`on_store`] refuses a change to such a meeting.
+pub fn on_client_update(
+    old: &Calendar<'_>,
+    new: &Calendar<'_>,
+    owner: CalendarOwner<'_>,
+) -> Option<SchedulingResult> {
+    let (before, after) = (Meeting::new(old, owner.zones), Meeting::new(new, owner.zones));
+    let is_newer = |item: &meeting::MeetingItem<'_>| {
+        before.governing(item.recurrence_id).is_some_and(|known| item.sequence > known.sequence)
+    };
+    let is_update = !owner.has_address(before.organizer.as_ref())
+        && !owner.has_address(after.organizer.as_ref())
+        && after.items.iter().any(is_newer);
+    let previous_stamp = owner.previous_stamp.max(state::last_sent(old));
+    let owner = CalendarOwner { previous_stamp, ..owner };
+    is_update.then(|| on_store(None, new, owner).ok()).flatten()
+}
+
+/// Returns the address of the organizer.
+pub fn organizer(calendar: &Calendar<'_>) -> Option<String> {
+    calendar.items().find_map(calendar_user::organizer)
 }
 
 /// Returns the messages to send when the owner removes an object. `send_reply` is false if the

@@ -113,7 +113,21 @@ impl Timing {
         self.start.map(|(start, _)| start) != Some(id) || !self.has_same_duration(master)
     }
 
-    fn has_same_duration(&self, other: &Self) -> bool {
+    /// Returns whether every instance is also an instance of `other`, as it is after a series has
+    /// been shortened.
+    pub(crate) fn is_subset_of(&self, other: &Self) -> bool {
+        let is_all_day = |timing: &Self| timing.start.map(|(_, is_all_day)| is_all_day);
+        let is_listed = |start: &i64| other.starts.binary_search(start).is_ok();
+        // Only the first instances of a long series are listed, so the ends are compared too.
+        let ends_in_time = self.starts.len() < other.starts.len()
+            || other.last.is_none_or(|last| self.last.is_some_and(|own| own <= last));
+        is_all_day(self) == is_all_day(other)
+            && self.has_same_duration(other)
+            && self.starts.iter().all(is_listed)
+            && ends_in_time
+    }
+
+    pub(crate) fn has_same_duration(&self, other: &Self) -> bool {
         let seconds_of = |timing: &Self| timing.start.map(|(start, _)| timing.end - start);
         self.length == other.length || seconds_of(self) == seconds_of(other)
     }

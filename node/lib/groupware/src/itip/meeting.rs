@@ -1,12 +1,15 @@
 //! The scheduling-relevant content of a meeting, so that two versions can be compared semantically
 //! rather than as text.
 
-use ical::tree::cst::IcalItem;
+use std::collections::BTreeMap;
 
+use ical::tree::cst::{IcalCst, IcalItem};
+
+use super::object::{DateTimeFormat, create_override};
 use crate::{
-    calendar::Calendar,
+    calendar::{Calendar, MAX_SIZE},
     calendar_user,
-    content_line::{Component, Property},
+    content_line::{Component, EditProperties, Property},
     date_time::TimeReader,
     recurrence::RecurrenceSet,
     time_zone::TimeZones,
@@ -55,6 +58,28 @@ impl MeetingItem<'_> {
     pub(super) fn attendee(&self, addresses: &[String]) -> Option<Property<'_>> {
         calendar_user::find_attendee(self.part, addresses)
     }
+
+    /// Returns the PARTSTAT of the attendee who has one of `addresses`.
+    pub(super) fn partstat(&self, addresses: &[String]) -> Option<String> {
+        self.attendee(addresses).map(calendar_user::partstat)
+    }
+
+    /// Returns the ATTENDEE properties by address.
+    pub(super) fn attendees(&self) -> BTreeMap<String, Property<'_>> {
+        let lines = self.part.properties_named("ATTENDEE");
+        lines.filter_map(|line| Some((calendar_user::email_address(line)?, line))).collect()
+    }
+
+    /// Returns whether the component has an EXDATE for the recurrence ID `id`.
+    pub(super) fn excludes(&self, id: i64) -> bool {
+        self.timing.excluded.binary_search(&id).is_ok()
+    }
+
+    /// Returns whether the component also applies to all later instances.
+    pub(super) fn is_range(&self) -> bool {
+        let line = self.part.property("RECURRENCE-ID");
+        line.is_some_and(|line| line.has_parameter("RANGE", "THISANDFUTURE"))
+    }
 }
 
 pub(super) struct Meeting<'c> {
@@ -63,6 +88,9 @@ pub(super) struct Meeting<'c> {
     pub(super) items: Vec<MeetingItem<'c>>,
     /// The start of the first instance and the end of the last.
     pub(super) bounds: Option<(i64, i64)>,
+    series: RecurrenceSet<'c>,
+    /// The indexes of the items that have `RANGE=THISANDFUTURE`.
+    ranges: Vec<usize>,
 }
 
 impl<'c> Meeting<'c> {
@@ -103,7 +131,9 @@ impl<'c> Meeting<'c> {
         });
         let items: Vec<MeetingItem<'c>> = items.collect();
         let organizer = items.iter().find_map(|item| calendar_user::organizer(item.part));
-        Self { calendar, organizer, bounds: series.bounds(), items }
+        let ranges = items.iter().enumerate().filter(|(_, item)| item.is_range());
+        let ranges = ranges.map(|(index, _)| index).collect();
+        Self { calendar, organizer, bounds: series.bounds(), items, series, ranges }
     }
 
     /// Returns the master component, which is the only component of a non-recurring event.
@@ -120,6 +150,87 @@ impl<'c> Meeting<'c> {
     /// or else the master component.
     pub(super) fn counterpart(&self, id: Option<i64>) -> Option<&MeetingItem<'c>> {
         id.and_then(|id| self.find_override(id)).or_else(|| self.master())
+    }
+
+    /// Returns the component from which the instance `id` takes its properties. Unlike
+    /// [`Self::counterpart`], this can be an earlier override with `RANGE=THISANDFUTURE`.
+    pub(super) fn governing(&self, id: Option<i64>) -> Option<&MeetingItem<'c>> {
+        let ranges = self.ranges.iter().filter_map(|index| self.items.get(*index));
+        let range = ranges.filter(|item| item.recurrence_id < id);
+        let range = range.max_by_key(|item| item.recurrence_id);
+        id.and_then(|id| self.find_override(id)).or(range).or_else(|| self.master())
+    }
+
+    /// Returns the attendees of `item`. An override without attendees inherits those of the master
+    /// component.
+    pub(super) fn attendees_of<'s>(
+        &'s self,
+        item: &'s MeetingItem<'c>,
+    ) -> BTreeMap<String, Property<'s>> {
+        self.master()
+            .filter(|_| item.part.property("ATTENDEE").is_none())
+            .unwrap_or(item)
+            .attendees()
+    }
+
+    /// Returns how many copies of the master component fit into an object.
+    pub(super) fn capacity(&self) -> usize {
+        self.master().map_or(0, |master| MAX_SIZE / master.part.0.to_bytes().len().max(1))
+    }
+
+    /// Returns whether the master component has an EXDATE for the recurrence ID `id`.
+    pub(super) fn excludes(&self, id: i64) -> bool {
+        self.master().is_some_and(|master| master.excludes(id))
+    }
+
+    /// Returns whether the master component generates the instance `id` and does not exclude it.
+    pub(super) fn generates(&self, id: i64) -> bool {
+        !self.excludes(id) && self.series.generates_utc(id)
+    }
+
+    /// Returns the start of the instance `id`, which has no override of its own.
+    pub(super) fn start_of(&self, id: i64) -> i64 {
+        let shifted = (!self.ranges.is_empty()).then(|| self.series.instance(id)).flatten();
+        shifted.map_or(id, |instance| instance.start)
+    }
+
+    /// Returns whether `item`, a component of another version, takes place at a time at which it
+    /// does not in this version.
+    pub(super) fn is_moved(&self, item: &MeetingItem<'_>) -> bool {
+        self.governing(item.recurrence_id).is_some_and(|before| match item.recurrence_id {
+            Some(id) if before.recurrence_id != Some(id) => {
+                item.timing.is_rescheduled(self.start_of(id), &before.timing)
+            }
+            _ => !item.timing.is_subset_of(&before.timing),
+        })
+    }
+
+    /// Returns whether the replies in this version are void for `item`, a component of a later
+    /// version, because it is moved or reinstated (RFC 6638 §3.2.8).
+    pub(super) fn needs_new_reply(&self, item: &MeetingItem<'_>) -> bool {
+        let Some(before) = self.governing(item.recurrence_id) else { return false };
+        let is_absent = |id: i64| match before.recurrence_id == Some(id) {
+            true => self.excludes(id),
+            false => !self.generates(id),
+        };
+        let was_absent = before.is_cancelled || item.recurrence_id.is_some_and(is_absent);
+        self.is_moved(item) || (was_absent && !item.is_cancelled)
+    }
+
+    /// Returns a component that describes only the instance `id`, as it is now.
+    pub(super) fn instance_component(&self, id: i64, zones: &TimeZones) -> Option<IcalCst<'c>> {
+        let source = self.governing(Some(id))?;
+        if source.recurrence_id == Some(id) {
+            return Some(source.part.to_editable());
+        }
+        let mut part = create_override(self.calendar, source.part.0, self.start_of(id), zones)?;
+        if source.is_range() {
+            let reader = TimeReader::new(self.calendar, zones);
+            let form = DateTimeFormat::new(self.master()?.part, &reader)?;
+            part.remove_property("RECURRENCE-ID");
+            part.push_line(form.line("RECURRENCE-ID", form.local(id, zones)));
+        }
+        Some(part)
     }
 
     /// Returns whether another version differs only in the participation status of attendees.

@@ -12,7 +12,7 @@ use ical::tree::{
 
 use super::{CalendarOwner, ItipMethod};
 use crate::{
-    calendar::Calendar,
+    calendar::{Calendar, MAX_COMPONENTS},
     calendar_user,
     content_line::{Component, EditProperties, Property, editable_copy, set_parameter},
     date_time::{DateTimeValue, TimeBase, TimeReader, format_date_time, format_utc},
@@ -22,8 +22,14 @@ use crate::{
 
 /// The parameters that are private to a client and its server, and are removed from outgoing
 /// messages.
-const PRIVATE_PARAMETERS: [&str; 4] =
-    ["SCHEDULE-AGENT", "SCHEDULE-STATUS", "SCHEDULE-FORCE-SEND", REPLY_STAMP];
+pub(super) const PRIVATE_PARAMETERS: [&str; 5] =
+    ["SCHEDULE-AGENT", SCHEDULE_STATUS, FORCE_SEND, REPLY_STAMP, ADDED_MEMBER];
+/// The parameter that marks a group member whom the server has listed as an attendee.
+pub(super) const ADDED_MEMBER: &str = "X-POSTHOUSE-ADDED";
+/// The parameter that reports the delivery of the last message (RFC 6638 §7.3).
+pub(super) const SCHEDULE_STATUS: &str = "SCHEDULE-STATUS";
+/// The parameter with which a client requests a message although nothing has changed (RFC 6638 §7.2).
+pub(super) const FORCE_SEND: &str = "SCHEDULE-FORCE-SEND";
 /// The parameter that records the DTSTAMP of an attendee's reply, so that an older reply that
 /// arrives later is ignored.
 pub(super) const REPLY_STAMP: &str = "X-POSTHOUSE-ANSWERED";
@@ -193,6 +199,51 @@ pub(super) fn add_exdates(
     }
 }
 
+/// Removes the times for which `is_removed` returns true from all properties called `name`, such as
+/// EXDATE.
+pub(super) fn remove_times(
+    part: &mut IcalCst<'_>,
+    name: &str,
+    reader: &TimeReader<'_>,
+    is_removed: impl Fn(&DateTimeValue) -> bool,
+) {
+    part.items.retain_mut(|item| {
+        let IcalItem::Prop(line) = item else { return true };
+        if !Property(line).is(name) {
+            return true;
+        }
+        let (value, mut single) = (Property(line).value().into_owned(), line.clone());
+        let with_value = |text: &str| IcalLine::text("", text.to_owned()).value;
+        single.value = with_value("");
+        let is_kept = |text: &&str| {
+            let mut single = single.clone();
+            single.value = with_value(text);
+            !reader.times(Property(&single)).iter().any(|(when, _)| is_removed(when))
+        };
+        let kept: Vec<&str> = value.split(',').filter(is_kept).collect();
+        line.value = with_value(&kept.join(","));
+        !kept.is_empty()
+    });
+}
+
+/// Appends an override, unless the object is full. Returns whether the override was added.
+pub(super) fn push_override<'c>(calendar: &mut Calendar<'c>, part: IcalCst<'c>) -> bool {
+    let has_room = calendar.tree.items.len() < MAX_COMPONENTS;
+    if has_room {
+        calendar.tree.items.push(IcalItem::Component(Box::new(part)));
+    }
+    has_room
+}
+
+/// Removes the components at `indexes`.
+pub(super) fn remove_components(calendar: &mut Calendar<'_>, indexes: &[usize]) {
+    let mut at = 0;
+    calendar.tree.items.retain(|_| {
+        at += 1;
+        !indexes.contains(&(at - 1))
+    });
+}
+
 /// Creates an override for one instance from the master component. Returns `None` if the master
 /// component has no DTSTART.
 pub(super) fn create_override<'c>(
@@ -250,6 +301,41 @@ pub(super) fn participant_lines<'t, 'c>(
         }
         _ => None,
     })
+}
+
+/// Returns the ATTENDEE lines, each with its address.
+pub(super) fn attendee_lines<'t, 'c>(
+    part: &'t mut IcalCst<'c>,
+) -> impl Iterator<Item = (String, &'t mut IcalLine<'c>)> + use<'t, 'c> {
+    let lines = participant_lines(part).filter(|line| Property(line).is("ATTENDEE"));
+    lines.filter_map(|line| Some((calendar_user::email_address(Property(line))?, line)))
+}
+
+/// Returns the components of an object, including time zones.
+pub(super) fn components_mut<'t, 'c>(
+    tree: &'t mut IcalCst<'c>,
+) -> impl Iterator<Item = &'t mut IcalCst<'c>> + use<'t, 'c> {
+    tree.items.iter_mut().filter_map(|item| match item {
+        IcalItem::Component(part) => Some(&mut **part),
+        _ => None,
+    })
+}
+
+/// Copies an attendee's reply, and the record of its delivery, from `source`.
+pub(super) fn copy_reply(line: &mut IcalLine<'_>, source: Property<'_>) {
+    for name in ["PARTSTAT", "RSVP", SCHEDULE_STATUS, REPLY_STAMP] {
+        set_parameter(line, name, &source.parameter(name).unwrap_or_default());
+    }
+}
+
+/// Removes [`FORCE_SEND`], which must not be stored. Returns whether it was present.
+pub(super) fn remove_force_send(calendar: &mut Calendar<'_>) -> bool {
+    let mut was_present = false;
+    for line in components_mut(&mut calendar.tree).flat_map(participant_lines) {
+        was_present |= Property(line).parameter(FORCE_SEND).is_some();
+        set_parameter(line, FORCE_SEND, "");
+    }
+    was_present
 }
 
 /// Returns the component at `index`.

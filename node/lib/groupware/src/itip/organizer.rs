@@ -6,17 +6,20 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use ical::tree::cst::{IcalCst, IcalItem};
 
 use super::{
-    CalendarOwner, ItipMessage, ItipMethod, SchedulingError, SchedulingResult, is_server_scheduled,
+    CalendarOwner, ItipMessage, ItipMethod, SchedulingError, SchedulingResult,
+    address::is_added_member,
+    is_server_scheduled,
     meeting::{Meeting, MeetingItem},
+    merge,
     object::{
-        REPLY_STAMP, add_exdates, build_object, component_at, create_override,
-        inherit_participants, minimal_component, participant_lines, request_component,
+        FORCE_SEND, add_exdates, build_object, inherit_participants, minimal_component,
+        remove_force_send, request_component,
     },
 };
 use crate::{
     calendar::{Calendar, MAX_SIZE},
     calendar_user,
-    content_line::{EditProperties, Property, set_parameter},
+    content_line::{EditProperties, Property},
 };
 
 /// The maximum number of distinct messages for one change. Attendees who are invited to the same
@@ -43,14 +46,25 @@ enum AttendeeUpdate<'a> {
     CancelInstances(Vec<i64>),
 }
 
+impl AttendeeUpdate<'_> {
+    fn is_cancellation(&self) -> bool {
+        matches!(self, Self::CancelAll(_) | Self::CancelInstances(_))
+    }
+}
+
 pub(super) fn on_store(
     old: Option<&Meeting<'_>>,
     new: &Meeting<'_>,
     owner: CalendarOwner<'_>,
 ) -> Result<SchedulingResult, SchedulingError> {
+    let merged = old.and_then(|old| merge::keep_replies(old, new, owner));
+    let calendar = merged.as_deref().and_then(|text| Calendar::parse(text).ok());
+    let meeting = calendar.as_ref().map(|calendar| Meeting::new(calendar, owner.zones));
+    let new = meeting.as_ref().unwrap_or(new);
     let mut changed = new.calendar.editable();
-    let is_changed = reconcile(old, new, &mut changed, owner);
-    let replacement = is_changed.then(|| changed.to_bytes());
+    let is_changed = merge::reconcile(old, new, &mut changed, owner);
+    let was_forced = remove_force_send(&mut changed);
+    let replacement = (is_changed || was_forced || merged.is_some()).then(|| changed.to_bytes());
     let messages = match old.is_none_or(|old| old.has_ended(owner.now)) && new.has_ended(owner.now)
     {
         true => Vec::new(),
@@ -66,83 +80,6 @@ pub(super) fn on_remove(
     if old.has_ended(owner.now) { Ok(Vec::new()) } else { build_messages(Some(old), None, owner) }
 }
 
-/// Increments SEQUENCE if the time, location or recurrence rule has changed, resets PARTSTAT if the
-/// time has changed, and preserves replies that the client has not seen. Returns whether the object
-/// was modified.
-fn reconcile(
-    old: Option<&Meeting<'_>>,
-    new: &Meeting<'_>,
-    changed: &mut Calendar<'_>,
-    owner: CalendarOwner<'_>,
-) -> bool {
-    let Some(old) = old else { return false };
-    let mut is_changed = false;
-    for item in &new.items {
-        let Some(before) = old.counterpart(item.recurrence_id) else { continue };
-        let is_rescheduled = match item.recurrence_id {
-            Some(id) if before.recurrence_id.is_none() => {
-                item.timing.is_rescheduled(id, &before.timing)
-            }
-            _ => item.is_rescheduled(before),
-        };
-        let Some(part) = component_at(&mut changed.tree, item.index) else { continue };
-        let listed: HashSet<String> = attendee_addresses(item);
-        let previous_attendees: HashMap<String, Property<'_>> =
-            (before.part.properties_named("ATTENDEE"))
-                .filter_map(|line| Some((calendar_user::email_address(line)?, line)))
-                .collect();
-        // SEQUENCE must not decrease, or attendees would treat the update as stale. Removing an
-        // attendee also increments it, to match the SEQUENCE of the CANCEL that the attendee
-        // receives. Otherwise the attendee could not be invited again.
-        let is_significant = is_rescheduled
-            || item.location != before.location
-            || previous_attendees.keys().any(|one| !listed.contains(one));
-        // Reinstating a cancelled event also increments SEQUENCE, because the new REQUEST must not
-        // have a lower one than the CANCEL did.
-        let is_reinstated = before.is_cancelled && !item.is_cancelled;
-        let sequence = before.sequence.saturating_add(i64::from(is_significant || is_reinstated));
-        if item.sequence < sequence {
-            part.set_property("SEQUENCE", &sequence.to_string());
-            is_changed = true;
-        }
-        for line in participant_lines(part).filter(|line| Property(line).is("ATTENDEE")) {
-            let Some(address) = calendar_user::email_address(Property(line)) else { continue };
-            let Some(previous) = previous_attendees.get(&address) else { continue };
-            if owner.addresses.contains(&address) {
-                continue;
-            }
-            let needs_action = Property(line)
-                .parameter("PARTSTAT")
-                .is_none_or(|status| status.eq_ignore_ascii_case("NEEDS-ACTION"));
-            let partstat = previous
-                .parameter("PARTSTAT")
-                .filter(|partstat| !partstat.eq_ignore_ascii_case("NEEDS-ACTION"));
-            // A client that saves a stale copy must not revert a newer reply.
-            let reply_stamp = previous.parameter(REPLY_STAMP);
-            let is_unseen =
-                reply_stamp.is_some() && reply_stamp != Property(line).parameter(REPLY_STAMP);
-            match partstat {
-                _ if is_rescheduled && !needs_action => {
-                    set_parameter(line, "PARTSTAT", "NEEDS-ACTION");
-                    set_parameter(line, "RSVP", "TRUE");
-                    is_changed = true;
-                }
-                Some(partstat) if !is_rescheduled && (needs_action || is_unseen) => {
-                    set_parameter(line, "PARTSTAT", &partstat);
-                    set_parameter(line, REPLY_STAMP, &reply_stamp.unwrap_or_default());
-                    is_changed = true;
-                }
-                _ => {}
-            }
-        }
-    }
-    is_changed
-}
-
-fn attendee_addresses(item: &MeetingItem<'_>) -> HashSet<String> {
-    item.part.properties_named("ATTENDEE").filter_map(calendar_user::email_address).collect()
-}
-
 /// Returns the attendees for whom the server is the scheduling agent.
 fn items_by_attendee(meeting: &Meeting<'_>, owner: CalendarOwner<'_>) -> ItemsByAttendee {
     let mut by_attendee = ItemsByAttendee::new();
@@ -156,7 +93,10 @@ fn items_by_attendee(meeting: &Meeting<'_>, owner: CalendarOwner<'_>) -> ItemsBy
             // An override without attendees inherits those of the master component.
             lines.clone_from(&series);
         }
-        for line in lines.into_iter().filter(|line| is_server_scheduled(*line)) {
+        let listed = item.attendees();
+        // A member whom the server has added receives the messages to the group.
+        lines.retain(|line| is_server_scheduled(*line) && !is_added_member(*line, &listed));
+        for line in lines {
             let Some(address) = calendar_user::email_address(line) else { continue };
             if !owner.addresses.contains(&address) {
                 let items = by_attendee.entry(address).or_default();
@@ -179,25 +119,27 @@ fn build_messages(
     let new_meeting = new.map(|(new, _)| new);
     let before = old.map(|old| items_by_attendee(old, owner)).unwrap_or_default();
     let after = new_meeting.map(|new| items_by_attendee(new, owner)).unwrap_or_default();
-    // Skip attendees who are still invited but whose SCHEDULE-AGENT is not the server, because the
-    // server must send them nothing, not even a CANCEL.
-    let others: HashSet<String> = (new_meeting.iter().flat_map(|new| &new.items))
-        .flat_map(|item| {
-            item.part.properties_named("ATTENDEE").filter(|line| !is_server_scheduled(*line))
-        })
+    let forced: HashSet<String> = (new_meeting.iter().flat_map(|new| &new.items))
+        .flat_map(|item| item.part.properties_named("ATTENDEE"))
+        .filter(|line| line.has_parameter(FORCE_SEND, "REQUEST"))
         .filter_map(calendar_user::email_address)
         .collect();
     let all: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    for attendee in all.into_iter().filter(|attendee| !others.contains(*attendee)) {
-        let items = (before.get(attendee), after.get(attendee));
+    for attendee in all {
+        let items = (before.get(attendee), after.get(attendee), forced.contains(attendee));
         groups.entry(items).or_default().push(attendee.clone());
     }
     let mut messages = Vec::new();
-    for ((before, after), to) in groups {
+    for ((before, after, is_forced), to) in groups {
         let was = AttendeeView::new(old, before);
         let is = AttendeeView::new(new_meeting, after);
-        for update in compute_updates(&was, &is, owner.now) {
+        let mut updates = compute_updates(&was, &is, owner.now);
+        if is_forced {
+            updates.retain(AttendeeUpdate::is_cancellation);
+            updates.push(AttendeeUpdate::RequestAll(is.items.clone()));
+        }
+        for update in updates {
             let is_update = !was.items.is_empty();
             let message = build_message(old, new, update, &to, owner);
             messages.extend(message.map(|message| ItipMessage { is_update, ..message }));
@@ -224,7 +166,14 @@ impl<'a> AttendeeView<'a> {
     fn new(meeting: Option<&'a Meeting<'a>>, items: Option<&Vec<usize>>) -> Self {
         let all = meeting.map(|meeting| &meeting.items[..]).unwrap_or_default();
         let items = items.into_iter().flatten().filter_map(|index| all.get(*index));
-        let items: Vec<&MeetingItem<'_>> = items.filter(|item| !item.is_cancelled).collect();
+        let master = meeting.and_then(Meeting::master);
+        let takes_place = |item: &&MeetingItem<'_>| {
+            let is_void = |master: &MeetingItem<'_>| {
+                master.is_cancelled || item.recurrence_id.is_some_and(|id| master.excludes(id))
+            };
+            !item.is_cancelled && !master.is_some_and(is_void)
+        };
+        let items: Vec<&MeetingItem<'_>> = items.filter(takes_place).collect();
         let named: HashSet<i64> = items.iter().filter_map(|item| item.recurrence_id).collect();
         let others =
             all.iter().filter_map(|item| item.recurrence_id).filter(|id| !named.contains(id));
@@ -361,9 +310,8 @@ fn build_cancel(
         parts.push(match old.find_override(*id) {
             Some(item) => cancel_component(item, series, to, owner),
             None => {
-                let series = old.master()?;
-                let part = create_override(old.calendar, series.part.0, *id, owner.zones)?;
-                (series.sequence, minimal_component(&part, to, owner.stamp()))
+                let part = old.instance_component(*id, owner.zones)?;
+                (old.governing(Some(*id))?.sequence, minimal_component(&part, to, owner.stamp()))
             }
         });
     }

@@ -48,21 +48,16 @@ fn keep_stricter_class(part: &mut IcalCst<'_>, before: Component<'_>) {
     }
 }
 
-/// Copies the attendee's settings from `before` into `part`, the updated form of `item`. For a new override, `before` is the master component.
+/// Copies the attendee's settings from `stored` into `part`, the updated form of `item`.
 pub(super) fn keep_settings(
     part: &mut IcalCst<'_>,
     item: &MeetingItem<'_>,
-    before: Option<&MeetingItem<'_>>,
+    stored: &Meeting<'_>,
     owner: CalendarOwner<'_>,
 ) {
-    let Some(before) = before else { return };
-    let is_rescheduled = match item.recurrence_id {
-        Some(id) if before.recurrence_id.is_none() => {
-            item.timing.is_rescheduled(id, &before.timing)
-        }
-        _ => item.is_rescheduled(before),
-    };
-    copy_settings(part, before, is_rescheduled, owner);
+    if let Some(before) = stored.governing(item.recurrence_id) {
+        copy_settings(part, before, stored.needs_new_reply(item), owner);
+    }
 }
 
 fn copy_settings(
@@ -108,6 +103,19 @@ fn settings(item: &MeetingItem<'_>, owner: CalendarOwner<'_>) -> impl PartialEq 
     (lines, alarms, status.map(String::from), strictness(item.part))
 }
 
+/// Returns whether an override repeats the master component, except for the replies of other
+/// attendees.
+pub(super) fn is_plain_copy(
+    item: &MeetingItem<'_>,
+    master: &MeetingItem<'_>,
+    owner: CalendarOwner<'_>,
+) -> bool {
+    item.matches_master(master)
+        && !item.is_range()
+        && item.attendees().keys().eq(master.attendees().keys())
+        && settings(item, owner) == settings(master, owner)
+}
+
 /// Recreates, from the updated master component, the overrides that exist only to hold the
 /// attendee's settings for one instance.
 ///
@@ -136,7 +144,10 @@ pub(super) fn recreate_overrides(
             return None;
         }
         let mut part = create_override(message.calendar, template, id, owner.zones)?.into_static();
-        copy_settings(&mut part, item, item.timing.is_rescheduled(id, &master.timing), owner);
+        let is_series_reply = item.partstat(owner.addresses) == before.partstat(owner.addresses);
+        let is_rescheduled = item.timing.is_rescheduled(id, &master.timing)
+            || (is_series_reply && stored.is_moved(master));
+        copy_settings(&mut part, item, is_rescheduled, owner);
         Some(part)
     };
     let capacity = MAX_COMPONENTS.saturating_sub(new.tree.items.len());
@@ -156,13 +167,28 @@ pub(super) fn keep_exdates(
     let series = RecurrenceSet::new(message.calendar, owner.zones);
     let mut ids = state::attendee_exdates(stored.calendar, owner.zones);
     ids.retain(|id| {
-        let is_moved = |item: &MeetingItem<'_>| item.timing.is_rescheduled(*id, &before.timing);
-        series.instance(*id).is_some() && !message.find_override(*id).is_some_and(is_moved)
+        let stays_declined = match message.find_override(*id) {
+            Some(item) => stays_declined(item, master.sequence, stored, owner),
+            None => master.timing.has_same_duration(&before.timing),
+        };
+        stays_declined && !before.is_cancelled && series.instance(*id).is_some()
     });
     if let Some(part) = component_at(&mut new.tree, master.index) {
         add_exdates(message.calendar, part, ids.iter().copied(), owner.zones);
     }
     ids
+}
+
+/// Returns whether an instance that the attendee has excluded stays excluded when the organizer
+/// sends the override `item` for it. `sequence` is that of the master component.
+pub(super) fn stays_declined(
+    item: &MeetingItem<'_>,
+    sequence: i64,
+    stored: &Meeting<'_>,
+    owner: CalendarOwner<'_>,
+) -> bool {
+    item.partstat(owner.addresses).is_some_and(|status| status == "DECLINED")
+        || (!stored.is_moved(item) && item.sequence <= sequence)
 }
 
 /// Keeps a private object private when an update removes the only override that carried the CLASS.

@@ -1,19 +1,25 @@
 //! Applies incoming iTIP messages to a calendar. Messages may arrive in any order and more than
 //! once.
 
-use ical::tree::cst::{IcalCst, IcalItem};
+use ical::tree::cst::IcalItem;
 
 use super::{
     CalendarOwner,
+    cancel::apply_cancel,
     meeting::{Meeting, MeetingItem},
-    object::{REPLY_STAMP, component_at, create_override, participant_lines, set_partstat},
-    personal, state,
+    object::{
+        PRIVATE_PARAMETERS, component_at, components_mut, participant_lines, push_override,
+        remove_components, remove_times, set_partstat,
+    },
+    personal,
+    reply::apply_reply,
+    state,
 };
 use crate::{
-    calendar::{Calendar, MAX_COMPONENTS},
-    calendar_user,
+    calendar::Calendar,
+    calendar_user::NEEDS_ACTION,
     content_line::{Component, EditProperties, Property, set_parameter},
-    date_time::{format_utc, parse_date_time},
+    date_time::{TimeReader, format_utc, parse_date_time},
     recurrence::RecurrenceSet,
 };
 
@@ -71,6 +77,30 @@ pub fn receive(
     sender: &str,
     owner: CalendarOwner<'_>,
 ) -> ReceiveResult {
+    apply(message, stored, sender, false, owner)
+}
+
+/// Applies a message like [`receive`], for a meeting that is organised on another server.
+///
+/// Secondary calendars and booking services send from an address other than the ORGANIZER. The
+/// sender of the first invitation is therefore recorded and may update the event. That sender and
+/// the organizer may also change the ORGANIZER.
+pub fn receive_external(
+    message: &Calendar<'_>,
+    stored: Option<&Calendar<'_>>,
+    sender: &str,
+    owner: CalendarOwner<'_>,
+) -> ReceiveResult {
+    apply(message, stored, sender, true, owner)
+}
+
+fn apply(
+    message: &Calendar<'_>,
+    stored: Option<&Calendar<'_>>,
+    sender: &str,
+    is_external: bool,
+    owner: CalendarOwner<'_>,
+) -> ReceiveResult {
     let method = message.root().text("METHOD").unwrap_or_default().trim().to_ascii_uppercase();
     let sender = sender.trim().to_lowercase();
     let meeting = Meeting::resolve(message, stored, owner.zones);
@@ -78,10 +108,24 @@ pub fn receive(
         return ReceiveResult::Ignored(IgnoreReason::NoEvent);
     }
     let stored = stored.map(|stored| Meeting::resolve(stored, Some(message), owner.zones));
+    let known = stored.as_ref();
+    let is_organizer = is_from_organizer(&meeting, known, &sender);
+    let is_agent = !is_organizer && is_external && is_from_agent(&meeting, known, &sender);
+    let is_authorized = (is_organizer || is_agent)
+        && !known.is_some_and(|known| owner.has_address(known.organizer.as_ref()));
     let changed = match method.as_str() {
-        "REQUEST" => apply_request(&meeting, stored.as_ref(), &sender, owner),
-        "CANCEL" => apply_cancel(&meeting, stored.as_ref(), &sender, owner),
-        "REPLY" => apply_reply(&meeting, stored.as_ref(), &sender, owner),
+        // An organizer who invites a mailing list can receive their own invitation, which must not
+        // change their calendar.
+        "REQUEST" if owner.has_address(meeting.organizer.as_ref()) => Err(IgnoreReason::Unchanged),
+        "CANCEL" | "REPLY" if known.is_none() => Err(IgnoreReason::UnknownEvent),
+        "REQUEST" | "CANCEL" if !is_authorized => Err(IgnoreReason::NotTheOrganizer),
+        "REQUEST" => {
+            let agent = is_agent.then(|| sender.clone());
+            let agent = agent.or_else(|| state::sender(known?.calendar));
+            apply_request(&meeting, known, agent.as_deref(), owner)
+        }
+        "CANCEL" => apply_cancel(&meeting, known, owner),
+        "REPLY" => apply_reply(&meeting, known, &sender, owner),
         _ => Err(IgnoreReason::DisplayOnly),
     };
     let object = match changed {
@@ -127,8 +171,26 @@ fn is_from_organizer(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender
     is_same && (organizer == Some(sender) || (acts_for && is_same_domain()))
 }
 
+/// Returns whether an external sender may act in the organizer's place; see [`receive_external`].
+fn is_from_agent(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender: &str) -> bool {
+    let organizer_parameter = |meeting: &Meeting<'_>, name: &str| {
+        let line = meeting.items.iter().find_map(|item| item.part.property("ORGANIZER"))?;
+        Some(line.parameter(name)?.trim().to_lowercase())
+    };
+    let Some(stored) = stored else {
+        // A SENT-BY that did not hold up is a false claim of delegation.
+        return meeting.organizer.is_some() && organizer_parameter(meeting, "SENT-BY").is_none();
+    };
+    let known = [
+        stored.organizer.clone(),
+        state::sender(stored.calendar),
+        organizer_parameter(stored, "EMAIL"),
+    ];
+    meeting.organizer.is_some() && known.iter().flatten().any(|address| address == sender)
+}
+
 /// Returns the key that orders versions: SEQUENCE, then DTSTAMP.
-fn version_key(item: &MeetingItem<'_>) -> (i64, String) {
+pub(super) fn version_key(item: &MeetingItem<'_>) -> (i64, String) {
     (item.sequence, dtstamp(item.part))
 }
 
@@ -146,7 +208,7 @@ fn is_tie(item: &MeetingItem<'_>, known: &MeetingItem<'_>) -> bool {
 
 /// Returns whether an override is only a copy of the master component that holds the attendee's settings. Its SEQUENCE is then that of the
 /// series, which cannot be compared with the SEQUENCE that Exchange assigns to the instance.
-fn is_derived(known: &MeetingItem<'_>, series: Option<&MeetingItem<'_>>) -> bool {
+pub(super) fn is_derived(known: &MeetingItem<'_>, series: Option<&MeetingItem<'_>>) -> bool {
     series.is_some_and(|series| {
         version_key(known) == version_key(series) && known.matches_master(series)
     })
@@ -174,37 +236,34 @@ fn is_duplicate(message: &Meeting<'_>, stored: &Meeting<'_>) -> bool {
     })
 }
 
+/// Applies a REQUEST. `agent` is the address that may update the event in the organizer's place.
 fn apply_request(
     message: &Meeting<'_>,
     stored: Option<&Meeting<'_>>,
-    sender: &str,
+    agent: Option<&str>,
     owner: CalendarOwner<'_>,
 ) -> Result<Vec<u8>, IgnoreReason> {
-    // An organizer who invites a mailing list can receive their own invitation, which must not
-    // change their calendar.
-    if owner.has_address(message.organizer.as_ref()) {
-        return Err(IgnoreReason::Unchanged);
-    }
-    if !is_from_organizer(message, stored, sender) {
-        return Err(IgnoreReason::NotTheOrganizer);
-    }
     let mut new = message.calendar.editable();
-    for item in &mut new.tree.items {
-        if let IcalItem::Component(part) = item {
-            // An organizer cannot set alarms for attendees.
-            part.items.retain(|item| match item {
-                IcalItem::Component(inner) => !Component(inner).is("VALARM"),
-                _ => true,
-            });
+    state::set_sender(&mut new, agent);
+    for part in components_mut(&mut new.tree) {
+        // An organizer cannot set alarms or scheduling parameters for attendees.
+        part.items.retain(|item| match item {
+            IcalItem::Component(inner) => !Component(inner).is("VALARM"),
+            _ => true,
+        });
+        for line in participant_lines(part) {
+            PRIVATE_PARAMETERS.iter().for_each(|name| set_parameter(line, name, ""));
         }
     }
     let Some(stored) = stored else {
-        // The attendee has not replied yet, whatever status the organizer has sent.
-        let parts = new.tree.items.iter_mut().filter_map(|item| match item {
-            IcalItem::Component(part) => Some(part),
-            _ => None,
-        });
-        parts.for_each(|part| set_partstat(part, "NEEDS-ACTION", owner));
+        // An organizer cannot accept for the attendee. A refusal stands, because it is how the
+        // organizer has recorded that the attendee deleted an earlier copy.
+        for item in &message.items {
+            let is_declined = item.partstat(owner.addresses).is_some_and(|is| is == "DECLINED");
+            if let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_declined) {
+                set_partstat(part, NEEDS_ACTION, owner);
+            }
+        }
         state::set_attendee_exdates(&mut new, None, &[], owner.zones);
         return Ok(finalise(new, message, None, owner));
     };
@@ -257,10 +316,9 @@ fn replace_series<'c>(
         |item: &MeetingItem<'_>| item.recurrence_id.is_some_and(|id| exdates.contains(&id));
     later.retain(|item| !is_excluded(item));
     for item in &message.items {
-        let before = stored.counterpart(item.recurrence_id);
         let is_replaced = later.iter().any(|later| later.recurrence_id == item.recurrence_id);
         if let Some(part) = component_at(&mut new.tree, item.index).filter(|_| !is_replaced) {
-            personal::keep_settings(part, item, before, owner);
+            personal::keep_settings(part, item, stored, owner);
         }
     }
     let replaced: Vec<usize> = (message.items.iter())
@@ -269,11 +327,7 @@ fn replace_series<'c>(
         })
         .map(|item| item.index)
         .collect();
-    let mut at = 0;
-    new.tree.items.retain(|_| {
-        at += 1;
-        !replaced.contains(&(at - 1))
-    });
+    remove_components(&mut new, &replaced);
     let later =
         later.into_iter().map(|item| IcalItem::Component(Box::new(item.part.to_editable())));
     new.tree.items.extend(later);
@@ -295,7 +349,9 @@ fn update_instances<'c>(
 ) -> Result<Vec<u8>, IgnoreReason> {
     let series = stored.master();
     let mut changed = stored.calendar.editable();
-    let mut is_older = true;
+    state::set_sender(&mut changed, state::sender(&new).as_deref());
+    let mut declined = state::attendee_exdates(stored.calendar, owner.zones);
+    let (mut is_older, mut reinstated) = (true, Vec::new());
     for item in &message.items {
         let known = item.recurrence_id.and_then(|id| stored.find_override(id));
         let is_stale = match (known, series) {
@@ -310,17 +366,36 @@ fn update_instances<'c>(
             continue;
         };
         is_older = false;
-        personal::keep_settings(part, item, known.or(series), owner);
-        let part = IcalItem::Component(Box::new(part.clone()));
-        let count = changed.tree.items.len();
-        match known.and_then(|known| changed.tree.items.get_mut(known.index)) {
-            Some(slot) => *slot = part,
-            None if count >= MAX_COMPONENTS => return Err(IgnoreReason::TooManyOverrides),
-            None => changed.tree.items.push(part),
+        if let (Some(id), Some(series)) = (item.recurrence_id, series)
+            && series.excludes(id)
+        {
+            if declined.contains(&id)
+                && personal::stays_declined(item, series.sequence, stored, owner)
+            {
+                continue;
+            }
+            reinstated.push(id);
+        }
+        personal::keep_settings(part, item, stored, owner);
+        if let Some(slot) = known.and_then(|known| component_at(&mut changed.tree, known.index)) {
+            *slot = part.clone();
+        } else if !push_override(&mut changed, part.clone()) {
+            return Err(IgnoreReason::TooManyOverrides);
         }
     }
     if is_older {
         return Err(IgnoreReason::Outdated);
+    }
+    if let Some(series) = series.filter(|_| !reinstated.is_empty()) {
+        let set = RecurrenceSet::new(stored.calendar, owner.zones);
+        let reader = TimeReader::new(stored.calendar, owner.zones);
+        if let Some(part) = component_at(&mut changed.tree, series.index) {
+            remove_times(part, "EXDATE", &reader, |when| {
+                reinstated.contains(&set.to_recurrence_id(when))
+            });
+        }
+        declined.retain(|id| !reinstated.contains(id));
+        state::set_attendee_exdates(&mut changed, Some(series.part), &declined, owner.zones);
     }
     Ok(finalise(changed, message, Some(stored), owner))
 }
@@ -337,185 +412,4 @@ fn finalise(
     owner.zones.add_missing_vtimezones(&mut calendar.tree, owner.now);
     // Any text around the VCALENDAR in the email is dropped.
     calendar.tree.to_bytes()
-}
-
-fn apply_cancel(
-    message: &Meeting<'_>,
-    stored: Option<&Meeting<'_>>,
-    sender: &str,
-    owner: CalendarOwner<'_>,
-) -> Result<Vec<u8>, IgnoreReason> {
-    let stored = stored.ok_or(IgnoreReason::UnknownEvent)?;
-    if !is_from_organizer(message, Some(stored), sender)
-        || owner.has_address(stored.organizer.as_ref())
-    {
-        return Err(IgnoreReason::NotTheOrganizer);
-    }
-    let mut changed = stored.calendar.editable();
-    let mut is_older = true;
-    for item in &message.items {
-        let known = item.recurrence_id.and_then(|id| stored.find_override(id));
-        // Exchange keeps a separate SEQUENCE for each instance, so only DTSTAMP can order an
-        // instance against the master component.
-        let numbered = known.filter(|known| !is_derived(known, stored.master()));
-        let is_stale = match (item.recurrence_id, numbered, stored.master()) {
-            (Some(_), None, Some(series)) => {
-                !dtstamp(item.part).is_empty() && dtstamp(item.part) < dtstamp(series.part)
-            }
-            (_, known, series) => {
-                known.or(series).is_some_and(|known| match dtstamp(item.part).is_empty() {
-                    true => item.sequence < known.sequence,
-                    false => version_key(item) < version_key(known),
-                })
-            }
-        };
-        if is_stale {
-            continue;
-        }
-        is_older = false;
-        let mut cancel_at = |at: usize| {
-            if let Some(part) = component_at(&mut changed.tree, at) {
-                mark_cancelled(part, item);
-            }
-        };
-        match (item.recurrence_id, known, stored.master()) {
-            (None, ..) => stored.items.iter().for_each(|item| cancel_at(item.index)),
-            (_, Some(known), _) => cancel_at(known.index),
-            (Some(id), None, Some(series)) => {
-                let part = create_override(stored.calendar, series.part.0, id, owner.zones);
-                let mut part = part.ok_or(IgnoreReason::UnknownEvent)?;
-                mark_cancelled(&mut part, item);
-                if changed.tree.items.len() >= MAX_COMPONENTS {
-                    return Err(IgnoreReason::TooManyOverrides);
-                }
-                changed.tree.items.push(IcalItem::Component(Box::new(part)));
-            }
-            (Some(_), None, None) => return Err(IgnoreReason::UnknownEvent),
-        }
-    }
-    if is_older { Err(IgnoreReason::Outdated) } else { Ok(changed.to_bytes()) }
-}
-
-/// Marks a component as cancelled. The component stays in the calendar so that the user can still
-/// find it.
-fn mark_cancelled(part: &mut IcalCst<'_>, message: &MeetingItem<'_>) {
-    part.set_property("STATUS", "CANCELLED");
-    part.set_property("TRANSP", "TRANSPARENT");
-    part.set_property("SEQUENCE", &message.sequence.to_string());
-    if !dtstamp(message.part).is_empty() {
-        part.set_property("DTSTAMP", &dtstamp(message.part));
-    }
-}
-
-/// The PARTSTAT values that are accepted in a reply.
-const REPLY_STATUSES: [&str; 6] =
-    ["ACCEPTED", "DECLINED", "TENTATIVE", "DELEGATED", "COMPLETED", "IN-PROCESS"];
-
-fn apply_reply(
-    message: &Meeting<'_>,
-    stored: Option<&Meeting<'_>>,
-    sender: &str,
-    owner: CalendarOwner<'_>,
-) -> Result<Vec<u8>, IgnoreReason> {
-    let stored = stored.ok_or(IgnoreReason::UnknownEvent)?;
-    // Exchange omits ORGANIZER from replies, so the UID and the attendee must suffice.
-    if !owner.has_address(stored.organizer.as_ref()) {
-        return Err(IgnoreReason::NotTheOrganizer);
-    }
-    let sender = [sender.to_owned()];
-    let mut changed = stored.calendar.editable();
-    let mut ignored = Some(IgnoreReason::NotInvited);
-    for item in &message.items {
-        let Some(known) = stored.counterpart(item.recurrence_id) else { continue };
-        let (Some(replied), Some(stored_attendee)) =
-            (item.attendee(&sender), known.attendee(&sender))
-        else {
-            continue;
-        };
-        let status = replied.parameter("PARTSTAT").unwrap_or_default().trim().to_ascii_uppercase();
-        if !REPLY_STATUSES.contains(&&*status) {
-            continue;
-        }
-        if is_outdated(item, known, stored_attendee) {
-            ignored = ignored.and(Some(IgnoreReason::Outdated));
-            continue;
-        }
-        let version = reply_version(item, stored_attendee, &status);
-        let mut indexes = vec![known.index];
-        if let (Some(id), None) = (item.recurrence_id, known.recurrence_id) {
-            if !RecurrenceSet::new(stored.calendar, owner.zones).generates_utc(id) {
-                ignored = ignored.and(Some(IgnoreReason::UnknownEvent));
-                continue;
-            }
-            let part = create_override(stored.calendar, known.part.0, id, owner.zones);
-            let part = IcalItem::Component(Box::new(part.ok_or(IgnoreReason::UnknownEvent)?));
-            if changed.tree.items.len() >= MAX_COMPONENTS {
-                return Err(IgnoreReason::TooManyOverrides);
-            }
-            indexes = vec![changed.tree.items.len()];
-            changed.tree.items.push(part);
-        } else if item.recurrence_id.is_none() {
-            // A reply for the master component also applies to the overrides that have no reply of
-            // their own.
-            let needs_action = |line: Property<'_>| line.has_parameter("PARTSTAT", "NEEDS-ACTION");
-            let others = stored.items.iter().filter(|item| item.recurrence_id.is_some());
-            indexes.extend(
-                others
-                    .filter(|item| item.attendee(&sender).is_some_and(needs_action))
-                    .map(|item| item.index),
-            );
-        }
-        for at in indexes {
-            for line in component_at(&mut changed.tree, at).into_iter().flat_map(participant_lines)
-            {
-                let attendee = Property(line);
-                if attendee.is("ATTENDEE") && calendar_user::has_any_address(attendee, &sender) {
-                    set_parameter(line, "PARTSTAT", &status);
-                    set_parameter(line, "RSVP", "");
-                    set_parameter(line, REPLY_STAMP, &version);
-                }
-            }
-        }
-        ignored = None;
-    }
-    ignored.map_or(Ok(changed.to_bytes()), Err)
-}
-
-/// Returns the value of [`REPLY_STAMP`] for a reply: its DTSTAMP, with a suffix if it changes a
-/// reply from the same second. The value must change whenever the status does, because it shows
-/// whether the organizer's client has seen the reply.
-fn reply_version(reply: &MeetingItem<'_>, stored_attendee: Property<'_>, status: &str) -> String {
-    let (stamp, recorded) =
-        (dtstamp(reply.part), stored_attendee.parameter(REPLY_STAMP).unwrap_or_default());
-    if stamp.is_empty() || !recorded.starts_with(&stamp) {
-        stamp
-    } else if stored_attendee.has_parameter("PARTSTAT", status) {
-        recorded.into_owned()
-    } else {
-        format!("{stamp}-{status}")
-    }
-}
-
-/// Returns whether the attendee has sent a newer reply, or this reply refers to the event before it
-/// was rescheduled.
-fn is_outdated(
-    reply: &MeetingItem<'_>,
-    known: &MeetingItem<'_>,
-    stored_attendee: Property<'_>,
-) -> bool {
-    let start = reply.timing.start;
-    let is_other_time = match reply.recurrence_id {
-        Some(id) if known.recurrence_id.is_none() => start.is_some_and(|(at, _)| at != id),
-        _ => start.is_some() && start != known.timing.start,
-    };
-    // The stored timestamp counts only if it belongs to the same component, so that a later reply
-    // for the series does not make a reply for one instance outdated.
-    let recorded = stored_attendee
-        .parameter(REPLY_STAMP)
-        .filter(|_| reply.recurrence_id == known.recurrence_id)
-        .unwrap_or_default();
-    // Some clients increment SEQUENCE on every save, so a lower SEQUENCE makes the reply outdated
-    // only if the start time differs too.
-    dtstamp(reply.part).as_str() < recorded.split('-').next().unwrap_or_default()
-        || (reply.sequence < known.sequence && is_other_time)
 }

@@ -7,7 +7,7 @@ use ical::tree::line::IcalLine;
 use super::{CalendarOwner, object::DateTimeFormat};
 use crate::{
     calendar::Calendar,
-    content_line::{Component, EditProperties},
+    content_line::{Component, EditProperties, escape_text},
     date_time::{
         DateTimeValue, TimeBase, TimeReader, format_date_time, format_utc, parse_date_time,
     },
@@ -22,6 +22,8 @@ const LAST_SENT: &str = "X-POSTHOUSE-LAST-SENT";
 const RECEIVED: &str = "X-POSTHOUSE-RECEIVED";
 /// An EXDATE that the attendee has added, as a local time of the recurrence set.
 const ATTENDEE_EXDATE: &str = "X-POSTHOUSE-ATTENDEE-EXDATE";
+/// The authenticated sender who delivered the invitation in the organizer's place.
+const SENDER: &str = "X-POSTHOUSE-SENDER";
 /// The maximum number of digests in [`RECEIVED`].
 const MAX_RECEIVED: usize = 32;
 /// The maximum number of [`ATTENDEE_EXDATE`] properties. Each one is checked against the recurrence
@@ -52,6 +54,18 @@ pub fn with_last_sent(object: &Calendar<'_>, stamp: i64, now: i64) -> Option<Vec
 
 pub(super) fn last_sent(calendar: &Calendar<'_>) -> Option<i64> {
     parse_date_time(&calendar.root().property(LAST_SENT)?.value()).map(|(at, ..)| at)
+}
+
+/// Returns the address that may update the event although it is not the organizer's.
+pub(super) fn sender(calendar: &Calendar<'_>) -> Option<String> {
+    calendar.root().text(SENDER).map(|address| address.trim().to_owned())
+}
+
+pub(super) fn set_sender(calendar: &mut Calendar<'_>, address: Option<&str>) {
+    calendar.tree.remove_property(SENDER);
+    if let Some(address) = address {
+        calendar.tree.set_property(SENDER, &escape_text(address));
+    }
 }
 
 /// Returns whether `message` was already applied to `stored`, or `None` if `stored` has no record of any message.

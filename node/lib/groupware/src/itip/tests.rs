@@ -1,3 +1,5 @@
+mod addresses;
+mod agreement;
 mod updates;
 
 use super::*;
@@ -173,7 +175,7 @@ fn attendees_receive_only_relevant_messages() {
             "now by the program",
             Some(original.clone()),
             original.replace("ATTENDEE;", "ATTENDEE;SCHEDULE-AGENT=CLIENT;"),
-            vec![],
+            vec!["CANCEL to ben@example.org cara@example.net: all"],
         ),
     ] {
         let scheduled = store(old.as_deref(), &new, ANNA).unwrap();
@@ -465,8 +467,7 @@ fn replies_update_the_attendee_property() {
     let start = "DTSTART:20260504T070000Z";
     let yes = answer(start, BEN, "ACCEPTED", "20260502T000000Z");
     let accepted = get(&original, &yes, BEN).unwrap();
-    let line =
-        "ATTENDEE;PARTSTAT=ACCEPTED;X-POSTHOUSE-ANSWERED=20260502T000000Z:mailto:ben@example.org";
+    let line = "ATTENDEE;PARTSTAT=ACCEPTED;SCHEDULE-STATUS=2.0;X-POSTHOUSE-ANSWERED=20260502T000000Z:mailto:ben@example.org";
     assert_eq!(
         accepted.replace("\r\n ", ""),
         original.replace("ATTENDEE;PARTSTAT=NEEDS-ACTION;RSVP=TRUE:mailto:ben@example.org", line)
