@@ -9,7 +9,7 @@ use posthouse_store::{
     FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Quota, Refusal, Request, Response,
 };
 
-use crate::{CalendarError, CalendarService, CollectionView, SHARED_PREFIX};
+use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, SHARED_PREFIX};
 
 pub(crate) fn is_resource(account: &Account) -> bool {
     matches!(account.kind, AccountKind::Resource(_))
@@ -150,16 +150,19 @@ impl CalendarService {
         Ok(self.directory.change(Actor::Account(viewer.id), Change::All(changes)).await?)
     }
 
-    /// Deletes a folder. A folder of another account is only removed from the viewer's home.
+    /// Deletes a folder, and cancels or declines the meetings in it. A folder of another account is
+    /// only removed from the viewer's home.
     pub async fn delete_folder(
-        &self,
+        self: &Arc<Self>,
         viewer: &Arc<Account>,
         view: &CollectionView,
+        notify: NotifyScope,
     ) -> Result<(), CalendarError> {
         let (owner, folder) = (view.owner, view.folder.id);
         if view.access.is_some() {
             return self.unmount(viewer, view).await;
         }
+        self.cancel_meetings(viewer, view, notify).await?;
         let change = ObjectChange::DiscardFolder { folder };
         self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
         let changes = self.directory.unshare(owner, folder.0);

@@ -13,6 +13,7 @@ mod global_address_list;
 pub mod property;
 mod read;
 mod room_booking;
+mod scheduling;
 mod stamps;
 mod view;
 mod workers;

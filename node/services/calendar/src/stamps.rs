@@ -12,23 +12,32 @@ pub fn modified(object: &Object) -> i64 {
     i64::try_from(object.changed.0 / 1000).unwrap_or(0)
 }
 
-/// The DTSTAMP of the last scheduling message for each event that was removed through this node, by
-/// owner and UID.
+/// The number of seconds for which a removal is remembered.
+const RETENTION: i64 = 3_600;
+
+/// The last scheduling message for a removed event.
+#[derive(Clone, Copy)]
+pub(crate) struct Removal {
+    /// The DTSTAMP, in seconds since the Unix epoch.
+    pub(crate) stamp: i64,
+    pub(crate) sequence: i64,
+}
+
+/// The events that were recently removed through this node, by owner and UID.
 ///
-/// Some clients move an event with DELETE followed by PUT. The messages for the PUT need a later
-/// DTSTAMP than those for the DELETE, but no stored object remains to supply it. An entry is
-/// dropped once its DTSTAMP is in the past.
+/// Some clients move an event with DELETE followed by PUT. The messages for the PUT must outrank
+/// those for the DELETE, but no stored object remains to supply their DTSTAMP and SEQUENCE.
 #[derive(Default)]
-pub(crate) struct RemovalStamps(Mutex<HashMap<(AccountId, String), i64>>);
+pub(crate) struct RemovalStamps(Mutex<HashMap<(AccountId, String), Removal>>);
 
 impl RemovalStamps {
-    pub(crate) fn record(&self, owner: AccountId, uid: String, stamp: i64, now: i64) {
-        let mut stamps = self.0.lock();
-        stamps.retain(|_, stamp| *stamp >= now);
-        stamps.insert((owner, uid), stamp);
+    pub(crate) fn record(&self, owner: AccountId, uid: String, removal: Removal, now: i64) {
+        let mut removals = self.0.lock();
+        removals.retain(|_, removal| removal.stamp >= now - RETENTION);
+        removals.insert((owner, uid), removal);
     }
 
-    pub(crate) fn last_sent(&self, owner: AccountId, uid: &str) -> Option<i64> {
+    pub(crate) fn find(&self, owner: AccountId, uid: &str) -> Option<Removal> {
         self.0.lock().get(&(owner, uid.to_owned())).copied()
     }
 }

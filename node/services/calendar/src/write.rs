@@ -12,7 +12,10 @@ use posthouse_store::{
     OutgoingMessage, Precondition, Request, Response,
 };
 
-use crate::{CalendarError, CalendarService, CollectionView, are_cheap, is_cheap_data, modified};
+use crate::{
+    CalendarError, CalendarService, CollectionView, are_cheap, is_cheap_data, modified,
+    stamps::Removal,
+};
 
 /// The number of attempts at a write that conflicts with concurrent changes.
 pub const MAX_ATTEMPTS: usize = 5;
@@ -25,6 +28,13 @@ pub enum NotifyScope {
     /// Only attendees. No reply is sent to an organizer.
     AttendeesOnly,
     Nobody,
+}
+
+impl NotifyScope {
+    /// Returns the scope for a client that does or does not want replies to be sent.
+    pub fn with_replies(send_replies: bool) -> Self {
+        if send_replies { Self::All } else { Self::AttendeesOnly }
+    }
 }
 
 /// A request to store an object.
@@ -85,10 +95,9 @@ impl CalendarService {
         let (actor, target) = (viewer.clone(), view.clone());
         let prepare = move |service: &Self| match target.is_address_book() {
             true => service.prepare_card(&text),
-            false => service.prepare_event(&actor, &target, existing.as_ref(), text),
+            false => service.prepare_event(&actor, &target, existing.as_ref(), text, send_messages),
         };
-        let mut prepared = self.compute(is_cheap, prepare).await?;
-        prepared.mail.retain(|_| send_messages);
+        let prepared = self.compute(is_cheap, prepare).await?;
         check_delegate(view, &prepared.mail)?;
         if self.is_resource_calendar(view) {
             self.check_booking(view, (&name, &prepared.text, &prepared.facts)).await?;
@@ -137,14 +146,7 @@ impl CalendarService {
         notify: NotifyScope,
     ) -> Result<(), CalendarError> {
         view.check_modifiable(object)?;
-        let facts = &object.row.facts;
-        let is_quiet = notify == NotifyScope::Nobody
-            || facts.flags & ObjectMetadata::MEETING > 0
-                && self.find_copy(view, &facts.ident).await?.is_some();
-        let mail = match is_quiet {
-            true => Vec::new(),
-            false => self.removal_messages(view, object, notify == NotifyScope::All).await?,
-        };
+        let mail = self.removal_notices(view, object, notify).await?;
         self.check_may_send(viewer, view, &mail).await?;
         let (folder, name) = (view.folder.id, object.row.name.clone());
         let change = ObjectChange::Remove {
@@ -155,6 +157,24 @@ impl CalendarService {
         };
         self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
         Ok(())
+    }
+
+    /// Returns the messages for a removal. There are none if another calendar of the owner has the
+    /// same meeting.
+    pub(crate) async fn removal_notices(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        object: &Object,
+        notify: NotifyScope,
+    ) -> Result<Vec<OutgoingMessage>, CalendarError> {
+        let facts = &object.row.facts;
+        let is_quiet = notify == NotifyScope::Nobody
+            || facts.flags & ObjectMetadata::MEETING > 0
+                && self.find_copy(view, &facts.ident).await?.is_some();
+        match is_quiet {
+            true => Ok(Vec::new()),
+            false => self.removal_messages(view, object, notify == NotifyScope::All).await,
+        }
     }
 
     fn prepare_card(&self, text: &[u8]) -> Result<PreparedPut, CalendarError> {
@@ -214,6 +234,7 @@ impl CalendarService {
         view: &CollectionView,
         before: Option<&Object>,
         sent: Bytes,
+        send_messages: bool,
     ) -> Result<PreparedPut, CalendarError> {
         before.map_or(Ok(()), |before| view.check_modifiable(before))?;
         let zones = self.time_zones(view);
@@ -245,11 +266,12 @@ impl CalendarService {
             if view.access.is_some() && old.is_none() {
                 self.check_organizer(viewer, &calendar, &addresses)?;
             }
-            let removed = self.state.removals.last_sent(view.owner, &found.ident);
-            let (now, previous_stamp) = (self.now(), before.map(modified).max(removed));
+            let removed = self.state.removals.find(view.owner, &found.ident);
+            let (stamp, sequence) = removed.map(|one| (one.stamp, one.sequence)).unzip();
+            let (now, previous_stamp) = (self.now(), before.map(modified).max(stamp));
             let owner =
                 itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
-            scheduled = itip::on_store(old.as_ref(), &calendar, owner)?;
+            scheduled = self.schedule((old.as_ref(), &calendar), owner, sequence, send_messages)?;
         }
         if let Some(instead) = &scheduled.replacement {
             found = extract_metadata(&Calendar::parse(instead)?, &zones)?;
@@ -306,7 +328,8 @@ impl CalendarService {
             let messages = itip::on_remove(&calendar, owner, send_reply)?;
             if !messages.is_empty() {
                 let stamp = itip::next_stamp(Some(&calendar), owner);
-                service.state.removals.record(view.owner, uid, stamp, now);
+                let removal = Removal { stamp, sequence: itip::cancel_sequence(&calendar) };
+                service.state.removals.record(view.owner, uid, removal, now);
             }
             Ok(service.build_emails(&view, messages, &zones))
         };

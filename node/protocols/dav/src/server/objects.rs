@@ -163,7 +163,9 @@ impl DavContext {
                     .preconditions
                     .check(Some(&tag), None, false)
                     .map_err(DavError::Status)?;
-                self.delete_folder(&request.viewer.account, &view).await?;
+                let notify = NotifyScope::with_replies(request.headers.schedule_reply);
+                let deleted = self.delete_folder(&request.viewer.account, &view, notify).await;
+                deleted.map_err(|error| view.to_dav_error(error))?;
             }
             DavPath::Object(home, slug, name) if !is_address_list(*home, slug) => {
                 let view = self.find_collection(&request.viewer, *home, slug).await?;
@@ -186,11 +188,7 @@ impl DavContext {
             let (tag, schedule) = (etag(view, &object), schedule_tag(&object));
             let precondition = &request.headers.preconditions;
             precondition.check(Some(&tag), Some(&schedule), false).map_err(DavError::Status)?;
-            let notify = if request.headers.schedule_reply {
-                NotifyScope::All
-            } else {
-                NotifyScope::AttendeesOnly
-            };
+            let notify = NotifyScope::with_replies(request.headers.schedule_reply);
             match self.service.remove_object(&request.viewer.account, view, &object, notify).await {
                 Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
                 outcome => return outcome.map_err(|error| view.to_dav_error(error)),

@@ -75,8 +75,10 @@ async fn messages_of_one_second_have_increasing_dtstamps() {
     let (hers, his) = (anna.path("calendar/m.ics"), ben.path("calendar/m.ics"));
     let titled = |title| format!("SUMMARY:{title}\n{}", meeting("anna", "ben", "NEEDS-ACTION"));
     let text = event("m", &titled("One"));
-    assert_ne!(anna.put(&hers, &text).await.header("etag"), "");
-    assert_eq!(anna.get(&hers).await.text, text);
+    // The server adds the delivery status, so the client gets no ETag and fetches the event.
+    assert_eq!(anna.put(&hers, &text).await.header("etag"), "");
+    let stored = anna.get(&hers).await.text.replace("\r\n ", "");
+    assert_eq!(stored, text.replace(":mailto:ben", ";SCHEDULE-STATUS=1.1:mailto:ben"));
     for title in ["Two", "Three"] {
         anna.put_event("m", &titled(title)).await;
     }
@@ -93,6 +95,73 @@ async fn messages_of_one_second_have_increasing_dtstamps() {
     assert_eq!(stamps.len(), 9);
     let (organizer, attendee) = stamps.split_at(4);
     assert!([organizer, attendee].iter().all(|all| all.is_sorted_by(|a, b| a < b)), "{stamps:?}");
+}
+
+#[tokio::test]
+async fn deleting_a_calendar_cancels_and_declines_its_meetings() {
+    let site = TestServer::new().await;
+    let (anna, project) = (&site.anna, site.anna.path("project/"));
+    assert_eq!(anna.send("MKCALENDAR", &project, &[], "").await.status, 201);
+    for (uid, lines) in [
+        ("hers", meeting("anna", "ben", "NEEDS-ACTION")),
+        ("his", meeting("ben", "anna", "ACCEPTED")),
+        ("moved", meeting("anna", "ben", "NEEDS-ACTION")),
+        ("plain", "SUMMARY:Tea".to_owned()),
+    ] {
+        assert_eq!(anna.put(&format!("{project}{uid}.ics"), &event(uid, &lines)).await.status, 201);
+    }
+    anna.put_event("moved", &meeting("anna", "ben", "NEEDS-ACTION")).await;
+    assert_eq!(anna.send("DELETE", &project, &[], "").await.status, 204);
+    let [_, _, _, (_, cancel), (_, reply)] = &site.queued_messages().await[..] else {
+        panic!("expected five messages")
+    };
+    assert!(cancel.contains("METHOD:CANCEL") && cancel.contains("UID:hers"), "{cancel}");
+    assert!(reply.contains("PARTSTAT=DECLINED") && reply.contains("UID:his"), "{reply}");
+}
+
+#[tokio::test]
+async fn meeting_that_is_deleted_and_stored_again_outranks_its_cancellation() {
+    let site = TestServer::new().await;
+    let (anna, path) = (&site.anna, site.anna.path("calendar/m.ics"));
+    anna.put_event("m", &meeting("anna", "ben", "NEEDS-ACTION")).await;
+    assert_eq!(anna.send("DELETE", &path, &[], "").await.status, 204);
+    anna.put_event("m", &meeting("anna", "ben", "ACCEPTED")).await;
+    let sent = site.queued_messages().await;
+    assert!(sent[1].1.contains("SEQUENCE:1"), "{sent:?}");
+    for text in [&sent[2].1, &anna.get(&path).await.text] {
+        assert!(text.contains("SEQUENCE:2") && text.contains("NEEDS-ACTION"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn recipients_have_a_schedule_status() {
+    let site = TestServer::new().await;
+    let anna = &site.anna;
+    for (uid, lines, expected) in [
+        ("a", meeting("anna", "ben", "NEEDS-ACTION"), "SCHEDULE-STATUS=1.1:mailto:ben@"),
+        ("b", meeting("anna", "nobody", "NEEDS-ACTION"), "SCHEDULE-STATUS=3.7:mailto:nobody@"),
+        ("c", meeting("ben", "anna", "ACCEPTED"), "ORGANIZER;SCHEDULE-STATUS=1.1:"),
+    ] {
+        anna.put_event(uid, &lines).await;
+        let text = anna.get(&anna.path(&format!("calendar/{uid}.ics"))).await.text;
+        assert!(text.replace("\r\n ", "").contains(expected), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn client_can_apply_a_new_time_only_from_an_external_organizer() {
+    let site = TestServer::new().await;
+    for (uid, organizer, sequence, status) in [
+        ("a", "ole@far.test", 1, 204),
+        ("b", "ole@far.test", 0, 403),
+        ("c", "ben@example.test", 1, 403),
+    ] {
+        let people = format!("ORGANIZER:mailto:{organizer}\nATTENDEE:mailto:anna@example.test");
+        site.anna.put_event(uid, &people).await;
+        let moved = event(uid, &format!("DTSTART:20900102T140000Z\nSEQUENCE:{sequence}\n{people}"));
+        let path = site.anna.path(&format!("calendar/{uid}.ics"));
+        assert_eq!(site.anna.put(&path, &moved).await.status, status, "{uid}");
+    }
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Methods for groupware folders: calendars, task lists, notebooks and address books.
 
 use posthouse_calendar::{
-    CalendarError, CollectionView,
+    CalendarError, CollectionView, NotifyScope,
     property::{self, PropertyName},
 };
 use posthouse_directory::{Share, ShareAccess};
@@ -340,5 +340,6 @@ async fn destroy(
         };
         return Err(SetError::new(refusal, "The folder is not empty."));
     }
-    Ok(call.context.calendar_service.delete_folder(&call.viewer.identity.account, &view).await?)
+    let (service, account) = (&call.context.calendar_service, &call.viewer.identity.account);
+    Ok(service.delete_folder(account, &view, NotifyScope::All).await?)
 }

@@ -90,7 +90,8 @@ async fn event_update_preserves_other_icalendar_properties() {
     let expected = PHONE_EVENT
         .replace("Tee", "Kaffee")
         .replace("PT5M", "PT10M")
-        .replace("\"Far, Fred\"", "Fred");
+        .replace("\"Far, Fred\"", "Fred")
+        .replace(":MAILTO:fred", ";SCHEDULE-STATUS=1.1:MAILTO:fred\r\n ");
     // The changes happen within one second, so the server adds the DTSTAMP of its last message.
     let without_record = async || {
         let text = stored_content(&server, location, &id).await;

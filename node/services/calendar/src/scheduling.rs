@@ -1,0 +1,97 @@
+//! The scheduling decisions that depend on the directory or on more than one object.
+
+use std::sync::Arc;
+
+use posthouse_directory::{Account, AccountKind, DeliveryTarget};
+use posthouse_groupware::{
+    Calendar,
+    itip::{self, CalendarOwner, SchedulingResult},
+};
+use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Precondition};
+
+use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, PreparedPut};
+
+impl CalendarService {
+    /// Computes the scheduling effects of storing a meeting. `cancelled` is the SEQUENCE of the
+    /// last message for a removed object with the same UID.
+    pub(crate) fn schedule(
+        &self,
+        (old, new): (Option<&Calendar<'_>>, &Calendar<'_>),
+        owner: CalendarOwner<'_>,
+        cancelled: Option<i64>,
+        send_messages: bool,
+    ) -> Result<SchedulingResult, CalendarError> {
+        if old.is_none() && !send_messages {
+            return Ok(SchedulingResult::default());
+        }
+        let raised = old.is_none().then(|| itip::after_removal(new, cancelled, owner)).flatten();
+        let parsed = raised.as_deref().map(Calendar::parse).transpose()?;
+        let new = parsed.as_ref().unwrap_or(new);
+        let mut scheduled = itip::on_store(old, new, owner).or_else(|error| {
+            let external = old.filter(|old| self.has_external_organizer(old));
+            external.and_then(|old| itip::on_client_update(old, new, owner)).ok_or(error)
+        })?;
+        if !send_messages {
+            scheduled.messages.clear();
+        }
+        let reported = {
+            let changed = scheduled.replacement.as_deref().map(Calendar::parse).transpose()?;
+            let changed = changed.as_ref().unwrap_or(new);
+            itip::with_schedule_status(old, changed, &scheduled.messages, |to| self.is_unknown(to))
+        };
+        scheduled.replacement = reported.or(scheduled.replacement).or_else(|| raised.clone());
+        Ok(scheduled)
+    }
+
+    fn has_external_organizer(&self, meeting: &Calendar<'_>) -> bool {
+        let is_contact = |holder: &Account| matches!(holder.kind, AccountKind::Contact(_));
+        let is_local = |target: &DeliveryTarget| matches!(target, DeliveryTarget::Mailbox(_));
+        itip::organizer(meeting).is_some_and(|address| {
+            self.directory.address_owner(&address).is_none_or(|holder| is_contact(&holder))
+                && !self.directory.resolve(&address).targets.iter().any(is_local)
+        })
+    }
+
+    /// Returns whether an address is in a local domain but does not exist.
+    fn is_unknown(&self, address: &str) -> bool {
+        let resolution = self.directory.resolve(address);
+        resolution.local_domain
+            && resolution.targets.is_empty()
+            && (resolution.left || self.directory.address_owner(address).is_none())
+    }
+
+    /// Sends the messages for the removal of every meeting in a calendar that is about to be
+    /// deleted (RFC 6638 §3.2.3.2).
+    ///
+    /// The meetings stay in the calendar, so that it can be recovered as a whole.
+    pub(crate) async fn cancel_meetings(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        notify: NotifyScope,
+    ) -> Result<(), CalendarError> {
+        let mut after = (!view.is_address_book()).then(String::new);
+        while let Some(from) = after {
+            let objects;
+            (objects, after) = self.fetch_batch(view, (ObjectSelector::All, true), from).await?;
+            let is_meeting = |one: &Object| one.row.facts.flags & ObjectMetadata::MEETING != 0;
+            for object in objects.into_iter().filter(is_meeting) {
+                let mail = self.removal_notices(view, &object, notify).await?;
+                if mail.is_empty() {
+                    continue;
+                }
+                self.check_may_send(viewer, view, &mail).await?;
+                let unchanged = PreparedPut {
+                    text: object.content.unwrap_or_default(),
+                    is_rewritten: false,
+                    facts: object.row.facts,
+                    keeps_schedule_tag: true,
+                    mail,
+                };
+                let precondition = Precondition::Body(object.body);
+                self.commit_put(view, &object.row.name, unchanged, precondition).await?;
+            }
+        }
+        Ok(())
+    }
+}
