@@ -142,7 +142,9 @@ fn anna_invites_and_ben_declines_one_date(cluster: &TestCluster, dates: &Dates) 
     let (anna, ben) = (dav(cluster, 1, "anna")?, dav(cluster, 2, "ben")?);
     let lines = meeting("anna", &["ben", ROOM], &dates[0], 9) + "\r\nRRULE:FREQ=WEEKLY;COUNT=3";
     anna.put("series", &event("series", &lines))?;
-    ensure!(wait_for_reply(&anna, "series", ROOM, None)? == "ACCEPTED");
+    for calendar in [&anna, &ben] {
+        ensure!(wait_for_reply(calendar, "series", ROOM, None)? == "ACCEPTED");
+    }
     let invited = ben.wait_for("series", &["RRULE"])?;
     let answered = |reply: &str| -> String {
         let line = |line: &str| match line.starts_with("ATTENDEE") && line.contains(":ben@") {

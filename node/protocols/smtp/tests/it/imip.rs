@@ -4,10 +4,14 @@
 use std::{sync::LazyLock, time::Duration};
 
 use posthouse_directory::{
-    AccountId, AccountKind, Actor, BookingPolicy, Change, Delegate, ResourceInfo, key, new_id,
+    AccountId, AccountKind, Actor, BookingPolicy, Change, Delegate, GroupInfo, ResourceInfo, key,
+    new_id,
 };
+use posthouse_groupware::{Calendar, TimeZones, extract_metadata};
 use posthouse_mta::tracking::{EventKind, TrackingQuery};
-use posthouse_store::{FolderUse, MailboxId, ObjectSelector, Request, Response};
+use posthouse_store::{
+    FolderUse, MailboxId, Message, ObjectChange, ObjectSelector, Precondition, Request, Response,
+};
 
 use crate::support::{NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED};
 
@@ -134,6 +138,18 @@ async fn only_internal_or_authenticated_known_senders_update_calendars() {
             "{uid}"
         );
     }
+    // The sender of an invitation may update it, but cannot act for a local organizer.
+    let anna = id(&site, "anna");
+    for (uid, organizer, is_applied) in
+        [("project", "c_1@calendar.test", true), ("local", "ben@example.test", false)]
+    {
+        let people = format!("ORGANIZER:mailto:{organizer}\nATTENDEE:mailto:anna@example.test");
+        let lines = |sequence: i64| format!("{}\nSEQUENCE:{sequence}\n{people}", day(3 + sequence));
+        receive(mail("pal@good.test", "REQUEST", uid, &lines(0))).await;
+        receive(mail("pal@good.test", "REQUEST", uid, &lines(1))).await;
+        receive(mail("new@good.test", "REQUEST", uid, &lines(2))).await;
+        assert_eq!(stored_event(&site, anna, uid).await.contains(&day(4)), is_applied, "{uid}");
+    }
     // The data is the TNEF signature followed by the message class of a meeting request.
     let winmail = "eJ8+IgAAAQiABwAfAAAASVBNLk1pY3Jvc29mdCBTY2hlZHVsZS5NdGdSZXEA";
     let head = "From: pal@good.test\r\nContent-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64";
@@ -184,6 +200,62 @@ async fn delegates_get_copies_and_only_they_can_act_for_the_owner() {
     assert!(!stored_event(&site, anna, "open").await.contains("CANCELLED"));
     let copies = site.inbox("ben").await;
     assert!(copies.len() == 1 && copies[0].contains("UID:open"), "{copies:?}");
+}
+
+/// Stores an event in a user's calendar without sending messages.
+async fn store_event(site: &TestServer, owner: AccountId, uid: &str, lines: &str) {
+    let (mailbox, message) = (MailboxId(owner.0), mail("", "", uid, lines));
+    let text = message.split_once("\r\n\r\n").unwrap().1.replace("METHOD:\r\n", "");
+    let calendar = Calendar::parse(text.as_bytes()).unwrap();
+    let folders = site.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let change = ObjectChange::Put {
+        folder: folders.iter().find(|one| one.purpose == FolderUse::Calendar).unwrap().id,
+        name: format!("{uid}.ics"),
+        facts: extract_metadata(&calendar, &TimeZones::default()).unwrap(),
+        object: Message(text.clone().into_bytes().into()),
+        keep_schedule_tag: false,
+        by: None,
+        precondition: Precondition::NotExists,
+        mail: Vec::new(),
+    };
+    site.stores.request(Request::ChangeObjects { mailbox, change }).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn replies_of_group_members_and_aliases_reach_all_copies() {
+    let site = TestServer::new().await;
+    let (anna, ben, chen) = (id(&site, "anna"), id(&site, "ben"), add(&site, "chen", None).await);
+    let group = GroupInfo { members: vec![ben, chen], ..GroupInfo::default() };
+    add(&site, "crew", Some(AccountKind::Group(group))).await;
+    // The first delivery creates the organizer's mailbox.
+    submit(&site, "ben", "anna", "From: ben@example.test\r\n\r\nx\r\n").await;
+    let people =
+        |attendees: &str| format!("{}\nORGANIZER:mailto:anna@example.test\n{attendees}", day(3));
+    let has_accepted = async |owner: AccountId, uid: &str, address: &str| {
+        let text = stored_event(&site, owner, uid).await;
+        text.lines().any(|line| line.contains("=ACCEPTED") && line.contains(address))
+    };
+    let yes = people("ATTENDEE;PARTSTAT=ACCEPTED:mailto:ben@example.test");
+    for (uid, invited, recorded) in [
+        ("group", "ATTENDEE;CUTYPE=GROUP:mailto:crew@example.test", Some(":ben@")),
+        (
+            "alias",
+            "ATTENDEE:mailto:ben+x@example.test\nATTENDEE:mailto:chen@example.test",
+            Some(":ben+x@"),
+        ),
+        ("uninvited", "ATTENDEE:mailto:chen@example.test", None),
+    ] {
+        store_event(&site, anna, uid, &people(invited)).await;
+        submit(&site, "anna", "crew", &mail("anna@example.test", "REQUEST", uid, &people(invited)))
+            .await;
+        assert!(stored_event(&site, chen, uid).await.contains(":chen@"), "{uid}");
+        submit(&site, "ben", "anna", &mail("ben@example.test", "REPLY", uid, &yes)).await;
+        for owner in [anna, chen] {
+            let is_recorded = has_accepted(owner, uid, recorded.unwrap_or(":ben")).await;
+            assert_eq!(is_recorded, recorded.is_some(), "{uid}");
+        }
+    }
+    assert_eq!(site.inbox("chen").await.len(), 3, "a refresh sends no message");
 }
 
 /// Sends a booking request and returns the room's reply.

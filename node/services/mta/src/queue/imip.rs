@@ -4,7 +4,9 @@
 //! The message stays in the spool until processing is complete, and all stored ids derive from the
 //! delivery. A crash at any point therefore neither loses nor duplicates anything.
 
+mod addresses;
 mod invitation;
+mod refresh;
 mod room_booking;
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -74,6 +76,18 @@ impl ItipProcessor {
         stored: Option<&Calendar<'_>>,
         sender: &str,
     ) -> Result<(Vec<u8>, bool), IgnoreReason> {
+        self.as_owner(account, (incoming, stored), |owner| {
+            itip::receive(incoming, stored, sender, owner)
+        })
+    }
+
+    /// Runs `receive` for the calendar of `account`, and returns its result like [`Self::merge`].
+    fn as_owner(
+        &self,
+        account: AccountId,
+        (incoming, stored): (&Calendar<'_>, Option<&Calendar<'_>>),
+        receive: impl FnOnce(itip::CalendarOwner<'_>) -> ReceiveResult,
+    ) -> Result<(Vec<u8>, bool), IgnoreReason> {
         let named = stored.into_iter().chain([incoming]).flat_map(itip::participants);
         let own = self.directory.own_addresses_among(account, named);
         let owner = itip::CalendarOwner {
@@ -82,7 +96,7 @@ impl ItipProcessor {
             now: self.now,
             previous_stamp: None,
         };
-        match itip::receive(incoming, stored, sender, owner) {
+        match receive(owner) {
             ReceiveResult::Store { object, only_replies } => Ok((object, only_replies)),
             ReceiveResult::Ignored(reason) => Err(reason),
         }
@@ -108,7 +122,18 @@ impl ItipProcessor {
         let stored = stored.and_then(|text| Calendar::parse(text).ok());
         let sender =
             invitation.effective_sender(&self.directory).map_err(|reason| reason.to_string())?;
-        let merged = self.merge(account, &incoming, stored.as_ref(), sender);
+        let merged = match &stored {
+            Some(stored) if invitation.is_reply && invitation.is_internal => {
+                self.merge_internal_reply(account, &incoming, stored, sender)
+            }
+            _ if invitation.is_reply => self.merge(account, &incoming, stored.as_ref(), sender),
+            _ => self.merge_for_attendee(
+                account,
+                (&incoming, stored.as_ref()),
+                sender,
+                invitation.is_internal,
+            ),
+        };
         self.build_update(merged.map_err(|reason| reason.to_string())?)
     }
 }

@@ -106,6 +106,9 @@ impl QueueContext {
         let targets =
             invitation.map(|invitation| InvitationTargets { invitation, attendees: &attendees });
         let outcomes = self.deliver_copies(spooled, by_store, targets).await;
+        if let Some(invitation) = invitation {
+            self.refresh_attendees(invitation, &attendees).await;
+        }
         for route in routes {
             results.push((route.state, self.complete_route(spooled, route, &outcomes).await));
         }

@@ -35,7 +35,10 @@ pub(crate) struct Invitation {
     sender: Option<String>,
     /// The calendar user on whose behalf the iTIP message is sent.
     author: Option<String>,
-    is_reply: bool,
+    pub(super) organizer: Option<String>,
+    pub(super) is_reply: bool,
+    /// The message is a REQUEST with at most one attendee, so no other attendee's copy is affected.
+    pub(super) invites_one: bool,
     /// The method is REQUEST, REPLY or CANCEL, as opposed to an attached file that contains an
     /// event.
     pub(super) is_scheduling: bool,
@@ -93,7 +96,9 @@ impl Invitation {
         Ok(Self {
             uid: uid.ok_or_else(|| IgnoreReason::NoEvent.to_string())?,
             author: itip::author(&calendar),
+            organizer: itip::organizer(&calendar),
             is_reply: is_method("REPLY"),
+            invites_one: is_method("REQUEST") && itip::attendees(&calendar).len() < 2,
             is_scheduling: is_method("REQUEST") || is_method("REPLY") || is_method("CANCEL"),
             is_private: sharing::is_private(&calendar),
             sender: named("Sender"),
@@ -137,7 +142,7 @@ impl Invitation {
 }
 
 /// Returns the account that owns `address`, directly or through an alias.
-fn account_at(directory: &Directory, address: &str) -> Option<AccountId> {
+pub(super) fn account_at(directory: &Directory, address: &str) -> Option<AccountId> {
     directory.address_owner(address).map(|holder| holder.id).or_else(|| {
         match directory.resolve(address).targets[..] {
             [DeliveryTarget::Mailbox(only)] => Some(only),
