@@ -101,6 +101,7 @@ async fn messages_of_one_second_have_increasing_dtstamps() {
 async fn deleting_a_calendar_cancels_and_declines_its_meetings() {
     let site = TestServer::new().await;
     let (anna, project) = (&site.anna, site.anna.path("project/"));
+    anna.put_event("other", "SUMMARY:Tea").await;
     assert_eq!(anna.send("MKCALENDAR", &project, &[], "").await.status, 201);
     for (uid, lines) in [
         ("hers", meeting("anna", "ben", "NEEDS-ACTION")),
