@@ -52,6 +52,7 @@ mod recovery;
 mod remote_storage;
 mod renamed_branch;
 mod retention;
+mod scheduling_model;
 mod sites;
 mod smtp_clients;
 mod tickets;
