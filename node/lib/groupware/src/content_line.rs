@@ -162,7 +162,7 @@ pub(crate) fn encode_parameter(text: &str) -> String {
 }
 
 /// Escapes a TEXT value (RFC 5545 §3.3.11).
-pub(crate) fn escape_text(text: &str) -> String {
+pub fn escape_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for ch in text.replace("\r\n", "\n").chars() {
         match ch {
@@ -177,7 +177,7 @@ pub(crate) fn escape_text(text: &str) -> String {
 }
 
 /// Folds lines to at most 75 octets (RFC 5545 §3.1), without splitting a character.
-pub(crate) fn fold_lines(lines: &[String]) -> String {
+pub fn fold_lines(lines: &[String]) -> String {
     let mut out = String::with_capacity(lines.iter().map(|line| line.len() + 2).sum());
     for line in lines {
         let mut length = 0;
@@ -192,6 +192,25 @@ pub(crate) fn fold_lines(lines: &[String]) -> String {
         out.push_str("\r\n");
     }
     out
+}
+
+/// Removes each fold that lies inside a UTF-8 sequence, so that the text can be decoded before it is
+/// unfolded (RFC 5545 §3.1).
+pub fn join_split_characters(text: &[u8]) -> Cow<'_, [u8]> {
+    if std::str::from_utf8(text).is_ok() {
+        return Cow::Borrowed(text);
+    }
+    let mut joined = Vec::with_capacity(text.len());
+    for &byte in text {
+        let fold = match (joined.as_slice(), byte) {
+            ([.., 0x80..=0xff, b'\r', b'\n', b' ' | b'\t'], 0x80..=0xbf) => 3,
+            ([.., 0x80..=0xff, b'\n', b' ' | b'\t'], 0x80..=0xbf) => 2,
+            _ => 0,
+        };
+        joined.truncate(joined.len() - fold);
+        joined.push(byte);
+    }
+    Cow::Owned(joined)
 }
 
 /// Returns a copy that is prepared for editing; see [`prepare_for_edit`].
@@ -272,6 +291,11 @@ impl EditProperties for IcalCst<'_> {
             _ => true,
         });
     }
+}
+
+/// Sets the raw value of a line and discards its folding.
+pub(crate) fn replace_value(line: &mut IcalLine<'_>, value: impl Into<String>) {
+    (line.value, line.wire) = (IcalLine::text("", value.into()).value, IcalWire::default());
 }
 
 /// Sets a parameter. An empty value removes it.

@@ -69,7 +69,8 @@ pub fn calendar(data: &[u8]) {
     for object in ics_file::split(data, zones, || "new".into()).unwrap_or_default() {
         let object = Calendar::parse(&object).expect("an object of a file can be read");
         assert!(object.uid().is_some());
-        let file = ics_file::join([&object], "All", zones, NOW);
+        let file =
+            ics_file::join([&object], &ics_file::CalendarProperties::named("All"), zones, NOW);
         Calendar::parse(&file).expect("a file of one object can be read");
     }
     let periods = free_busy::merge(free_busy::periods(&calendar, zones, YEAR, &[]));
@@ -117,6 +118,10 @@ fn check_scheduling(calendar: &Calendar<'_>, zones: &TimeZones) {
 pub fn contacts(data: &[u8]) {
     crate::js::fuzz(data, &ZONES);
     let Ok(found) = parse_cards(data) else { return };
+    for text in crate::split_cards(found.clone(), |_| "new".into()).objects {
+        let card = Card::parse(&text).expect("an imported card can be read");
+        assert!(card.version().is_some());
+    }
     for mut card in found {
         card.ensure_uid("new");
         let text = card.to_bytes();

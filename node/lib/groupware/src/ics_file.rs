@@ -1,5 +1,9 @@
 //! Splits and joins iCalendar files with many objects, for import and export.
 
+mod properties;
+mod repair;
+mod split;
+
 use std::collections::HashMap;
 
 use ical::tree::{
@@ -7,13 +11,11 @@ use ical::tree::{
     line::IcalLine,
 };
 
-use posthouse_mime::ObjectKind;
-
+pub use self::{properties::CalendarProperties, split::read};
 use crate::{
-    calendar::{BOM, Calendar, InvalidObjectError, MAX_SIZE, parse_trees},
-    content_line::{Component, EditProperties, Property, escape_text, set_parameter},
-    date_time::{format_date_time, parse_date_time},
-    time_zone::{MAX_DEFINITION_SIZE, TimeZone, TimeZones},
+    calendar::{Calendar, InvalidObjectError, MAX_SIZE},
+    content_line::{Component, EditProperties, Property, set_parameter},
+    time_zone::TimeZones,
 };
 
 /// An imported file may be this many times as large as a single object, so that it admits ten years
@@ -21,90 +23,14 @@ use crate::{
 pub(crate) const FILE_LIMIT_FACTOR: usize = 3;
 /// The maximum size of an imported file, in bytes.
 pub const MAX_FILE_SIZE: usize = FILE_LIMIT_FACTOR * MAX_SIZE;
-/// The properties to which the file's default time zone applies.
-const TIME_PROPERTIES: [&str; 5] = ["DTSTART", "DTEND", "RECURRENCE-ID", "RDATE", "EXDATE"];
 
-/// Splits a file into events, tasks and notes that can each be stored separately. Components
-/// without a UID get one from `uid`.
+/// Returns only the objects that [`read`] finds. Items that need a UID get one from `uid`.
 pub fn split(
     text: &[u8],
     zones: &TimeZones,
     mut uid: impl FnMut() -> String,
 ) -> Result<Vec<Vec<u8>>, InvalidObjectError> {
-    let trees = parse_trees(text.strip_prefix(BOM).unwrap_or(text), FILE_LIMIT_FACTOR)?;
-    let mut calendars = trees.iter().filter(|tree| Component(tree).is("VCALENDAR")).peekable();
-    if calendars.peek().is_none() {
-        return Err(InvalidObjectError::NotICalendar);
-    }
-    let (mut objects, mut size) = (Vec::new(), 0);
-    for calendar in calendars {
-        let root = Component(calendar);
-        // Google and Apple exports name their default time zone in this property.
-        let zone = root.text("X-WR-TIMEZONE").and_then(|name| zones.by_name(name.trim()));
-        let definitions: HashMap<String, &IcalCst<'_>> = (root.components())
-            .filter(|part| part.is("VTIMEZONE"))
-            .filter_map(|part| Some((part.text("TZID")?.trim().to_owned(), part.0)))
-            .collect();
-        // The kind is part of the key because some clients give a task the UID of its event.
-        let mut found: HashMap<(ObjectKind, String), usize> = HashMap::new();
-        let mut grouped: Vec<Vec<IcalCst<'_>>> = Vec::new();
-        for item in root.components() {
-            let Some(kind) = crate::object_kind(&item.name()) else { continue };
-            let mut part = item.to_editable();
-            let name = item.text("UID").map(|uid| uid.trim().to_owned()).unwrap_or_else(|| {
-                let new = uid();
-                part.remove_property("UID");
-                part.set_property("UID", &new);
-                new
-            });
-            if let Some(zone) = &zone {
-                apply_zone(&mut part, zone);
-            }
-            let index = *found.entry((kind, name)).or_insert(grouped.len());
-            match grouped.get_mut(index) {
-                Some(parts) => parts.push(part),
-                None => grouped.push(vec![part]),
-            }
-        }
-        for parts in grouped {
-            let object = build_object(root, &definitions, parts, zones);
-            // Each object gets its own copy of the time zones, so the output can be much larger
-            // than the file.
-            size += object.len();
-            if size > 4 * MAX_FILE_SIZE {
-                return Err(InvalidObjectError::TooLarge);
-            }
-            objects.push(object);
-        }
-    }
-    Ok(objects)
-}
-
-/// Builds an object from the components of one UID and the time zones that they use.
-fn build_object<'c>(
-    root: Component<'c>,
-    definitions: &HashMap<String, &IcalCst<'c>>,
-    parts: Vec<IcalCst<'c>>,
-    zones: &TimeZones,
-) -> Vec<u8> {
-    let mut tree = IcalCst::v2();
-    let product = root.property("PRODID").map(|line| line.value().into_owned());
-    tree.push_line(IcalLine::text("PRODID", product.unwrap_or_else(|| crate::PRODID.into())));
-    for name in used_tzids(&parts) {
-        let definition = definitions.get(name.trim()).map(|definition| definition.to_bytes());
-        let definition = definition.filter(|text| text.len() <= MAX_DEFINITION_SIZE);
-        if let Some(Ok(definition)) = definition.as_deref().map(IcalCst::parse) {
-            tree.push_component(definition.into_static());
-        }
-    }
-    let first = parts
-        .first()
-        .and_then(|part| parse_date_time(&Component(part).property("DTSTART")?.value()));
-    for part in parts {
-        tree.push_component(part);
-    }
-    zones.add_missing_vtimezones(&mut tree, first.map_or(0, |(at, ..)| at));
-    tree.to_bytes()
+    Ok(read(text, zones, |_| uid())?.0.objects)
 }
 
 /// Returns the distinct TZID parameters of the components.
@@ -117,49 +43,16 @@ fn used_tzids(parts: &[IcalCst<'_>]) -> Vec<String> {
     names
 }
 
-/// Assigns `zone` to floating times. The UTC times of a recurring component are converted too,
-/// because its instances would otherwise shift by an hour with daylight saving time.
-fn apply_zone(part: &mut IcalCst<'_>, zone: &TimeZone) {
-    let repeats = Component(part).property("RRULE").is_some();
-    let lines = part.items.iter_mut().filter_map(|item| match item {
-        IcalItem::Prop(line) => Some(line),
-        _ => None,
-    });
-    for line in lines {
-        let property = Property(line);
-        let value = property.value().trim().to_owned();
-        let is_time = TIME_PROPERTIES.iter().any(|name| property.is(name))
-            && property.parameter("TZID").is_none();
-        let times: Option<Vec<_>> = value.split(',').map(parse_date_time).collect();
-        let Some(times) = times.filter(|times| is_time && times.iter().all(|(_, day, _)| !day))
-        else {
-            continue;
-        };
-        let is_utc = times.iter().any(|(.., utc)| *utc);
-        if is_utc && !repeats {
-            continue;
-        }
-        let local = |(at, _, utc): (i64, bool, bool)| {
-            format_date_time(if utc { zone.to_local(at) } else { at }, false)
-        };
-        let value = times.into_iter().map(local).collect::<Vec<_>>().join(",");
-        line.value = IcalLine::text("", value).value;
-        set_parameter(line, "TZID", zone.name());
-    }
-}
-
 /// Joins objects into one file, for a calendar subscription or an export.
 pub fn join<'c>(
     objects: impl IntoIterator<Item = &'c Calendar<'c>>,
-    name: &str,
+    properties: &CalendarProperties,
     zones: &TimeZones,
     now: i64,
 ) -> Vec<u8> {
     let mut head = IcalCst::v2();
     head.push_line(IcalLine::text("PRODID", crate::PRODID));
-    for line in ["NAME", "X-WR-CALNAME"] {
-        head.push_line(IcalLine::text(line, escape_text(name)));
-    }
+    properties.write(&mut head);
     // Time zones are written first because some clients parse a file in a single pass.
     let (mut defined, mut items) = (HashMap::<String, Vec<u8>>::new(), Vec::new());
     for calendar in objects {
@@ -233,7 +126,12 @@ fn rename_tzids(part: &mut IcalCst<'_>, names: &HashMap<String, String>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{extract_metadata, filter::TimeRange, instances};
+    use crate::{
+        date_time::{format_date_time, parse_date_time},
+        extract_metadata,
+        filter::TimeRange,
+        instances,
+    };
 
     fn starts(text: &[u8], zones: &TimeZones) -> Vec<String> {
         let calendar = Calendar::parse(text).unwrap();
@@ -298,7 +196,8 @@ mod tests {
         ];
         let calendars = texts.each_ref().map(|text| Calendar::parse(text.as_bytes()).unwrap());
         let zones = TimeZones::default();
-        let file = join(&calendars, "Mine, all mine", &zones, 1_780_272_000);
+        let file =
+            join(&calendars, &CalendarProperties::named("Mine, all mine"), &zones, 1_780_272_000);
         let text = String::from_utf8_lossy(&file);
         assert_eq!(text.matches("BEGIN:VTIMEZONE").count(), 3, "{text}");
         assert!(text.contains("X-WR-CALNAME:Mine\\, all mine\r\n"), "{text}");

@@ -14,17 +14,20 @@
 //! | Scheduling | [`itip`] processes changes and incoming messages; [`imip`] builds the email |
 //! | JSCalendar and JSContact | [`js`] |
 //! | Shared calendars | [`sharing`] |
-//! | Import, export and revision comparison | [`ics_file`], [`latest_revision()`] |
+//! | Import, export and revision comparison | [`ics_file`], [`split_cards`], [`latest_revision()`] |
 #![forbid(unsafe_code)]
 
 pub mod booking;
 mod calendar;
+mod calendar_part;
 mod calendar_user;
 mod collation;
 mod content_line;
 mod date_time;
 mod describe;
+mod duplicates;
 mod expand;
+mod file;
 pub mod filter;
 pub mod free_busy;
 #[doc(hidden)]
@@ -33,6 +36,7 @@ pub mod ics_file;
 pub mod imip;
 pub mod itip;
 pub mod js;
+mod legacy_encoding;
 mod matching;
 mod metadata;
 mod recurrence;
@@ -42,24 +46,30 @@ pub mod sharing;
 mod time_zone;
 mod timing;
 mod vcard;
+mod vcard_date;
+mod vcard_file;
 mod vcard_version;
 
 pub use calendar::{
     Calendar, InvalidObjectError, MAX_ATTENDEES, MAX_COMPONENTS, MAX_INSTANCES, MAX_SIZE,
 };
+pub use calendar_part::calendar_text;
 pub use calendar_user::email_address;
-pub use content_line::{Component, Property};
+pub use content_line::{Component, Property, escape_text, fold_lines, join_split_characters};
+pub use duplicates::canonical_content;
 pub use expand::{
     CalendarDataOptions, ComponentSelection, MAX_EXPANDED_INSTANCES, instances,
     render_calendar_data,
 };
+pub use file::{FileWarning, SplitFile};
 pub use matching::{candidate_range, card_matches, matches};
 pub use metadata::{extract_metadata, object_kind};
 pub use recurrence::Instance;
 pub use revision::{Revision, latest_revision};
 pub use time_zone::{TimeZone, TimeZones};
 pub use vcard::{Card, parse_cards};
-pub use vcard_version::VCardVersion;
+pub use vcard_file::split_cards;
+pub use vcard_version::{VCardVersion, upgrade_vcard_21};
 
 /// The PRODID of the objects that this server generates.
 pub(crate) const PRODID: &str = "-//Posthouse//Calendar//EN";

@@ -52,12 +52,17 @@ impl<'a> Card<'a> {
     pub fn ensure_uid(&mut self, uid: &str) -> bool {
         let is_missing = self.root().text("UID").is_none();
         if is_missing {
-            prepare_for_edit(&mut self.tree);
-            self.tree.remove_property("UID");
-            self.tree.set_property("UID", uid);
+            self.set_uid(uid);
         }
         is_missing
     }
+
+    pub(crate) fn set_uid(&mut self, uid: &str) {
+        prepare_for_edit(&mut self.tree);
+        self.tree.remove_property("UID");
+        self.tree.set_property("UID", uid);
+    }
+
     /// Returns the metadata that the store indexes.
     pub fn metadata(&self) -> Result<ObjectMetadata, InvalidObjectError> {
         let ident =

@@ -12,8 +12,10 @@ use ical::tree::{
 };
 
 use crate::{
-    content_line::{Component, EditProperties, Property, set_parameter},
+    content_line::{Component, EditProperties, Property, replace_value, set_parameter},
+    legacy_encoding,
     vcard::Card,
+    vcard_date::{OMIT_YEAR, PLACEHOLDER_YEAR, PartialDate},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,8 +40,18 @@ const BINARY_PROPERTIES: [(&str, &str, &str); 4] = [
     ("SOUND", "audio", "basic"),
     ("KEY", "application", "pgp-keys"),
 ];
-/// The year that Apple clients write for a birthday without a year.
-const PLACEHOLDER_YEAR: &str = "1604";
+/// The number of leading bytes in which the VERSION of a vCard 2.1 is expected.
+const VERSION_SEARCH_BYTES: usize = 1024;
+/// The first bytes of image formats in base64, with their media subtypes.
+const IMAGE_SIGNATURES: [(&str, &str); 7] = [
+    ("/9j/", "jpeg"),
+    ("iVBORw0KGg", "png"),
+    ("R0lGOD", "gif"),
+    ("UklGR", "webp"),
+    ("Qk", "bmp"),
+    ("SUkqA", "tiff"),
+    ("TU0AK", "tiff"),
+];
 
 impl Card<'_> {
     /// Returns the card's version, or `None` for vCard 2.1, which Outlook and old phones write.
@@ -58,19 +70,22 @@ impl Card<'_> {
             return self.to_bytes();
         }
         let mut tree = self.root().to_editable();
-        let is_v21 = self.version().is_none();
+        let source = self.version();
+        legacy_encoding::join_base64_lines(&mut tree);
         for item in &mut tree.items {
             let IcalItem::Prop(line) = item else { continue };
-            if is_v21 {
-                upgrade_from_v21(line);
+            if source.is_none() {
+                legacy_encoding::upgrade_from_v21(line);
             }
             match target {
                 VCardVersion::V4 => convert_to_v4(line),
-                VCardVersion::V3 if self.version() == Some(VCardVersion::V4) => convert_to_v3(line),
+                VCardVersion::V3 if source == Some(VCardVersion::V4) => convert_to_v3(line),
                 VCardVersion::V3 => {}
             }
             line.wire = IcalWire::default();
         }
+        // vCard 2.1 ends a base64 value with an empty line, which later versions do not allow.
+        tree.end.iter_mut().for_each(|line| line.wire = IcalWire::default());
         if self.root().property("VERSION").is_none() {
             // VERSION must be the first property.
             tree.items.insert(0, IcalItem::Prop(IcalLine::text("VERSION", "")));
@@ -79,6 +94,15 @@ impl Card<'_> {
         ensure_name_properties(&mut tree);
         tree.to_bytes()
     }
+}
+
+/// Converts a vCard 2.1, which CardDAV does not allow (RFC 6352 §5.1), to vCard 3. Returns `None` for
+/// any other data, usually without parsing it.
+pub fn upgrade_vcard_21(text: &[u8]) -> Option<Vec<u8>> {
+    let head = text.get(..VERSION_SEARCH_BYTES).unwrap_or(text);
+    head.windows(3).find(|word| *word == b"2.1")?;
+    let card = Card::parse(text).ok().filter(|card| card.version().is_none())?;
+    Some(card.to_version(VCardVersion::V3))
 }
 
 /// Adds FN and N if they are missing. vCard 3 requires both.
@@ -104,10 +128,6 @@ fn ensure_name_properties(tree: &mut IcalCst<'_>) {
     }
 }
 
-fn set_value(line: &mut IcalLine<'_>, value: String) {
-    line.value = IcalLine::text("", value).value;
-}
-
 /// Renames a property, keeping its group prefix.
 fn rename(line: &mut IcalLine<'_>, name: &str) {
     let group = line.name.get().rsplit_once('.').map(|(group, _)| format!("{group}."));
@@ -130,61 +150,38 @@ pub(crate) fn set_type_parameters(line: &mut IcalLine<'_>, kinds: &[String]) {
     }
 }
 
-/// Converts a vCard 2.1 property to vCard 3.
-fn upgrade_from_v21(line: &mut IcalLine<'_>) {
-    let mut kinds = type_parameters(line);
-    let mut encoding =
-        Property(line).parameter("ENCODING").unwrap_or_default().to_ascii_uppercase();
-    // In vCard 2.1, a parameter can be a bare value without a name.
-    for bare in line.params.iter().filter(|node| node.values.is_empty()) {
-        match bare.name.get().to_ascii_uppercase() {
-            name if ["QUOTED-PRINTABLE", "BASE64", "8BIT", "7BIT"].contains(&&*name) => {
-                encoding = name
-            }
-            name => kinds.push(name),
-        }
+/// Converts an inline binary value to a `data:` URI. The content of an image determines its media
+/// type, because applications write TYPE in many forms and often wrongly.
+fn convert_to_data_uri(line: &mut IcalLine<'_>, kind: &str, default_subtype: &str) {
+    let data: String = Property(line).text().split_whitespace().collect();
+    let detected = IMAGE_SIGNATURES.iter().find(|(start, _)| data.starts_with(start));
+    let detected = detected.filter(|_| kind == "image").map(|(_, subtype)| *subtype);
+    if detected.is_none() && !legacy_encoding::is_base64(line) {
+        return;
     }
-    line.params.retain(|node| !node.values.is_empty());
-    set_type_parameters(line, &kinds);
-    let charset = Property(line).parameter("CHARSET").map(|name| name.into_owned());
-    ["CHARSET", "ENCODING"].iter().for_each(|name| set_parameter(line, name, ""));
-    if encoding == "BASE64" || encoding == "B" {
-        set_parameter(line, "ENCODING", "b");
-        let value: String = Property(line).value().split_whitespace().collect();
-        return set_value(line, value);
-    }
-    let mut bytes = line.raw_value().into_owned();
-    if encoding == "QUOTED-PRINTABLE" {
-        bytes = posthouse_mime::decode_quoted_printable(&bytes);
-    }
-    let charset = charset.and_then(|name| encoding_rs::Encoding::for_label(name.trim().as_bytes()));
-    let text = match std::str::from_utf8(&bytes) {
-        Ok(text) if charset.is_none() => text.to_owned(),
-        _ => charset.unwrap_or(encoding_rs::WINDOWS_1252).decode(&bytes).0.into_owned(),
-    };
-    // vCard 2.1 has unescaped commas and literal line breaks.
-    let text = text.replace("\r\n", "\n").replace(',', "\\,").replace('\n', "\\n");
-    set_value(line, text.chars().filter(|ch| !ch.is_control()).collect());
+    let declared = type_parameters(line).first().map(|name| name.to_ascii_lowercase());
+    let declared = declared.as_deref().and_then(|name| name.rsplit('/').next());
+    let subtype = detected.or(declared).unwrap_or(default_subtype);
+    let is_uri = data.starts_with("data:");
+    replace_value(line, if is_uri { data } else { format!("data:{kind}/{subtype};base64,{data}") });
+    ["TYPE", "ENCODING", "VALUE", "CHARSET"].iter().for_each(|name| set_parameter(line, name, ""));
 }
 
 pub(crate) fn convert_to_v4(line: &mut IcalLine<'_>) {
     let is = |line: &IcalLine<'_>, name: &str| Property(line).is(name);
-    let mut kinds = type_parameters(line);
-    if let Some((_, kind, default_subtype)) =
-        BINARY_PROPERTIES.iter().find(|(name, ..)| is(line, name))
-    {
-        let is_inline = Property(line).parameter("ENCODING").is_some();
-        if is_inline {
-            let subtype = kinds
-                .first()
-                .map_or((*default_subtype).to_owned(), |kind| kind.to_ascii_lowercase());
-            let value = format!("data:{kind}/{subtype};base64,{}", Property(line).value().trim());
-            set_value(line, value);
-            set_type_parameters(line, &[]);
-            set_parameter(line, "ENCODING", "");
-        }
-        return;
+    if legacy_encoding::is_legacy(line) {
+        legacy_encoding::decode(line);
     }
+    if let Some((_, kind, subtype)) = BINARY_PROPERTIES.iter().find(|(name, ..)| is(line, name)) {
+        return convert_to_data_uri(line, kind, subtype);
+    }
+    if (is(line, "BDAY") || is(line, "X-ANNIVERSARY"))
+        && let Some(date) = PartialDate::parse(Property(line))
+    {
+        replace_value(line, date.to_v4());
+        ["VALUE", OMIT_YEAR].iter().for_each(|name| set_parameter(line, name, ""));
+    }
+    let mut kinds = type_parameters(line);
     if kinds.iter().any(|kind| kind == "PREF") {
         set_parameter(line, "PREF", "1");
     }
@@ -193,19 +190,9 @@ pub(crate) fn convert_to_v4(line: &mut IcalLine<'_>) {
     set_parameter(line, "CHARSET", "");
     if let Some((_, name)) = GROUP_PROPERTIES.iter().find(|(name, _)| is(line, name)) {
         rename(line, name);
-    } else if is(line, "BDAY") {
-        let date = Property(line).value().trim().replace('-', "");
-        let has_no_year = Property(line).parameter("X-APPLE-OMIT-YEAR").is_some();
-        let date = date
-            .strip_prefix(PLACEHOLDER_YEAR)
-            .filter(|_| has_no_year)
-            .map(|day| format!("--{day}"))
-            .unwrap_or(date);
-        set_value(line, date);
-        ["VALUE", "X-APPLE-OMIT-YEAR"].iter().for_each(|name| set_parameter(line, name, ""));
     } else if is(line, "GEO") {
         let position = Property(line).value().trim().replace(';', ",");
-        set_value(line, format!("geo:{position}"));
+        replace_value(line, format!("geo:{position}"));
     } else if V3_ONLY_PROPERTIES.iter().any(|name| is(line, name)) {
         let name = format!("X-{}", Property(line).name());
         rename(line, &name);
@@ -220,15 +207,18 @@ pub(crate) fn convert_to_v3(line: &mut IcalLine<'_>) {
     let mut kinds = type_parameters(line);
     let value = Property(line).value().trim().to_owned();
     if BINARY_PROPERTIES.iter().any(|(name, ..)| is(line, name)) {
+        // Some servers escape the comma of a `data:` URI.
+        let value = value.replace("\\,", ",").replace("\\;", ";");
         let inline = value.strip_prefix("data:").and_then(|data| data.split_once(";base64,"));
         match inline {
             Some((kind, data)) => {
                 let kind = kind.split(['/', ';']).nth(1).unwrap_or_default().to_ascii_uppercase();
-                set_value(line, data.to_owned());
+                replace_value(line, data.to_owned());
                 set_type_parameters(line, &[kind]);
                 set_parameter(line, "VALUE", "");
                 set_parameter(line, "ENCODING", "b");
             }
+            None if legacy_encoding::is_base64(line) => {}
             None => set_parameter(line, "VALUE", "uri"),
         }
         return;
@@ -244,22 +234,19 @@ pub(crate) fn convert_to_v3(line: &mut IcalLine<'_>) {
         rename(line, if is_known { name } else { "X-KIND" });
     } else if is(line, "TEL") {
         let number = value.strip_prefix("tel:").unwrap_or(&value).to_owned();
-        set_value(line, number);
+        replace_value(line, number);
         set_parameter(line, "VALUE", "");
     } else if is(line, "BDAY") {
-        let digits = value.strip_prefix("--").map(|day| format!("{PLACEHOLDER_YEAR}{day}"));
-        if digits.is_some() {
-            set_parameter(line, "X-APPLE-OMIT-YEAR", PLACEHOLDER_YEAR);
-        }
-        let digits = digits.unwrap_or(value);
-        let is_day = digits.len() == 8 && digits.bytes().all(|byte| byte.is_ascii_digit());
-        if let (true, Some((year, day))) = (is_day, digits.split_at_checked(4)) {
-            let (month, day) = day.split_at(2);
-            set_value(line, format!("{year}-{month}-{day}"));
+        let Some(date) = PartialDate::parse(Property(line)) else { return };
+        let Some(value) = date.to_v3() else { return };
+        replace_value(line, value);
+        if date.year.is_none() {
+            ["VALUE", OMIT_YEAR].iter().for_each(|name| set_parameter(line, name, ""));
+            set_parameter(line, OMIT_YEAR, &PLACEHOLDER_YEAR.to_string());
         }
     } else if is(line, "GEO") {
         let position = value.strip_prefix("geo:").unwrap_or(&value).replace(',', ";");
-        set_value(line, position);
+        replace_value(line, position);
     } else if V4_ONLY_PROPERTIES.iter().any(|name| is(line, name)) {
         let name = format!("X-{}", Property(line).name());
         rename(line, &name);

@@ -1,8 +1,9 @@
 //! Folder properties. The store keeps each one as DAV clients send it: an XML element, keyed by its
 //! name.
 
+use posthouse_groupware::ics_file::CalendarProperties;
 use posthouse_net::xml::Element;
-use posthouse_store::ObjectFolder;
+use posthouse_store::{FolderUse, ObjectFolder, Property};
 use quick_xml::escape::escape;
 
 /// A namespace and a local name.
@@ -46,6 +47,30 @@ pub fn to_xml((namespace, name): PropertyName, text: &str) -> String {
     };
     let text: String = text.chars().filter(is_allowed).collect();
     format!("<{name} xmlns=\"{namespace}\">{}</{name}>", escape(text))
+}
+
+/// Returns the properties that the export of a calendar declares.
+pub fn for_export(folder: &ObjectFolder) -> CalendarProperties {
+    CalendarProperties {
+        name: Some(folder.property(Property::NAME).unwrap_or(&folder.slug).to_owned()),
+        colour: text(folder, COLOR),
+        description: text(folder, DESCRIPTION),
+    }
+}
+
+/// Returns the imported colour and description as properties of `folder`. Those that the folder
+/// already has are omitted, and so are values that exceed the store's limit.
+pub fn from_import(folder: &ObjectFolder, imported: &CalendarProperties) -> Vec<Property> {
+    let values = match folder.purpose {
+        FolderUse::Contacts => vec![(ADDRESS_BOOK_DESCRIPTION, &imported.description)],
+        _ => vec![(COLOR, &imported.colour), (DESCRIPTION, &imported.description)],
+    };
+    let property = |(name, value): (PropertyName, &Option<String>)| {
+        let (stored_name, xml) = (key(name), to_xml(name, value.as_deref()?));
+        (text(folder, name).is_none() && stored_name.len() + xml.len() <= Property::MAX_BYTES)
+            .then_some(Property { viewer: None, name: stored_name, value: Some(xml) })
+    };
+    values.into_iter().filter_map(property).collect()
 }
 
 /// Returns whether a calendar is excluded from free/busy time.

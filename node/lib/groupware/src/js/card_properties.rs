@@ -12,7 +12,8 @@ use super::{
 };
 use crate::{
     content_line::{Property, escape_text, set_parameter},
-    vcard_version::{set_type_parameters, type_parameters},
+    vcard_date::PartialDate,
+    vcard_version::{convert_to_v4, set_type_parameters, type_parameters},
 };
 
 const CONTEXTS: (&str, EnumMapping) = ("contexts", &[("work", "WORK"), ("private", "HOME")]);
@@ -121,10 +122,10 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
     },
     MapProperty {
         property: "anniversaries",
-        lines: &["BDAY", "ANNIVERSARY"],
+        lines: &["BDAY", "ANNIVERSARY", "X-MS-ANNIVERSARY", "X-EVOLUTION-ANNIVERSARY"],
         read: |line| {
             let kind = if line.is("BDAY") { "birth" } else { "wedding" };
-            Some(json!({ "kind": kind, "date": read_date(&line.value())? }))
+            Some(json!({ "kind": kind, "date": read_date(line)? }))
         },
         write: |line, old, new| {
             rename_for_kind(line, (old, new), ("birth", "BDAY"), "ANNIVERSARY");
@@ -157,8 +158,11 @@ pub(super) const MAP_PROPERTIES: [MapProperty; 11] = [
         property: "media",
         lines: &["PHOTO", "LOGO"],
         read: |line| {
+            // Some clients use the inline encoding of vCard 3 in vCard 4.
+            let mut converted = line.0.clone();
+            convert_to_v4(&mut converted);
             let mut media = with_kind(
-                single_value(line, "uri")?,
+                single_value(Property(&converted), "uri")?,
                 if line.is("LOGO") { "logo" } else { "photo" },
             );
             let inside = media["uri"].as_str()?.strip_prefix("data:");
@@ -263,17 +267,13 @@ pub(super) fn join_components(components: &Value, layout: Layout) -> ValueResult
     Ok(all.iter().map(|words| words.join(" ")).collect::<Vec<_>>().join(";"))
 }
 
-fn read_date(value: &str) -> Option<Value> {
-    let value = value.trim().split('T').next()?;
-    let digits = value.replace('-', "");
-    let (year, rest) =
-        if value.starts_with("--") { ("", &*digits) } else { digits.split_at_checked(4)? };
+fn read_date(line: Property<'_>) -> Option<Value> {
+    let PartialDate { year, month, day, .. } = PartialDate::parse(line)?;
     let mut date = json!({ "@type": "PartialDate" });
-    for (name, digits) in [("year", Some(year)), ("month", rest.get(..2)), ("day", rest.get(2..4))]
-    {
-        set_non_empty(&mut date, name, digits.and_then(|digits| digits.parse::<u16>().ok()));
+    for (name, number) in [("year", year), ("month", month), ("day", day)] {
+        set_non_empty(&mut date, name, number);
     }
-    (!date["year"].is_null() || !date["month"].is_null()).then_some(date)
+    Some(date)
 }
 
 fn format_date(date: &Value) -> Option<String> {

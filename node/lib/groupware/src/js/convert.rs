@@ -4,11 +4,11 @@
 use ical::tree::{
     cst::{IcalCst, IcalItem},
     line::IcalLine,
-    wire::IcalWire,
 };
 use serde_json::{Map, Value};
 
 use super::{PropertyError, ValueResult, in_property};
+pub(super) use crate::content_line::replace_value as set_value;
 use crate::{
     calendar::MAX_ATTENDEES,
     content_line::{Component, EditProperties, Property, escape_text, set_parameter},
@@ -96,10 +96,6 @@ pub(super) fn split_unescaped(value: &str, separator: char) -> Vec<&str> {
 
 pub(super) fn unescape(piece: &str) -> String {
     Property(&IcalLine::text("", piece)).text().into_owned()
-}
-
-pub(super) fn set_value(line: &mut IcalLine<'_>, value: impl Into<String>) {
-    (line.value, line.wire) = (IcalLine::text("", value.into()).value, IcalWire::default());
 }
 
 /// Edits the first property called `name`, creating it if necessary.
