@@ -33,7 +33,8 @@ const MAX_HOMES: usize = 16;
 
 const NAMESPACES: &str = r#"xmlns="DAV:" xmlns:c="urn:ietf:params:xml:ns:caldav" xmlns:r="urn:ietf:params:xml:ns:carddav" xmlns:a="http://apple.com/ns/ical/""#;
 const COLLECTION_PROPERTIES: &str = "<resourcetype/><displayname/><current-user-principal/><c:calendar-home-set/>\
-     <r:addressbook-home-set/><c:supported-calendar-component-set/><a:calendar-color/>";
+     <r:addressbook-home-set/><c:supported-calendar-component-set/><a:calendar-color/>\
+     <c:calendar-description/><r:addressbook-description/>";
 const OBJECT_PROPERTIES: &str = "<resourcetype/><getetag/><getlastmodified/><getcontentlength/>";
 
 /// The location of a user's calendars and address books, with the credentials to read them. It
@@ -175,6 +176,7 @@ fn folder(server: &DavClient, found: DavResource) -> Option<Result<SourceFolder,
         role,
         subscribed: true,
         colour: found.colour,
+        description: found.description,
     }))
 }
 

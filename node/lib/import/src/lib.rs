@@ -4,6 +4,8 @@
 
 pub mod accounts;
 pub mod charset;
+pub mod contact_csv;
+pub mod csv;
 pub mod dav;
 pub mod files;
 #[doc(hidden)]

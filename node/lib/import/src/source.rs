@@ -113,8 +113,10 @@ pub struct SourceFolder {
     pub role: FolderRole,
     /// Whether the folder is subscribed. This is true if the source does not say.
     pub subscribed: bool,
-    /// The colour of a calendar, as `#rrggbb`.
+    /// The colour of a calendar, as `#rrggbb` or as a CSS colour name.
     pub colour: Option<String>,
+    /// The description of a calendar or address book.
+    pub description: Option<String>,
 }
 
 /// A message, or an iCalendar or vCard document with one or more objects.

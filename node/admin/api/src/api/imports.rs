@@ -2,7 +2,6 @@
 //! Existing users are skipped, so a table can be submitted again.
 
 mod columns;
-mod csv;
 mod export;
 mod from_directory;
 mod lists;
@@ -16,6 +15,7 @@ use std::{collections::HashMap, sync::Arc};
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ImportInput, ImportReport, ImportRow, MAX_BODY, RowKind, RowState};
+use posthouse_import::csv;
 
 use self::{lists::ListImporter, table::ImportTable, user_rows::UserImporter};
 use super::users;

@@ -16,6 +16,7 @@ pub(crate) struct DavResource {
     pub(super) is_shared: bool,
     pub(super) name: String,
     pub(super) colour: Option<String>,
+    pub(super) description: Option<String>,
     pub(super) version: String,
     pub(super) size: Option<u64>,
     /// The principal of the authenticated user.
@@ -71,6 +72,7 @@ fn parse_resource(response: &Element) -> Option<DavResource> {
         is_shared: is("shared"),
         name: text("displayname").unwrap_or_default(),
         colour: text("calendar-color").as_deref().and_then(colour),
+        description: text("calendar-description").or_else(|| text("addressbook-description")),
         version: text("getetag").or_else(|| text("getlastmodified")).unwrap_or_default(),
         size: text("getcontentlength").and_then(|size| size.parse().ok()),
         current_principal: hrefs("current-user-principal").pop(),

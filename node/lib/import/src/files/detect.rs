@@ -1,10 +1,15 @@
 //! Detects the type of directories and files whose names do not reveal it.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind};
 
 use super::to_source_error;
 use crate::{SourceError, dav::multistatus::colour, text::lines};
+
+/// The number of bytes in which the properties of a calendar and the header of a table are sought.
+const TEXT_HEAD_SIZE: u64 = 64 << 10;
 
 pub(super) fn has_folder(entries: &[StorageEntry], name: &str) -> bool {
     entries.iter().any(|entry| entry.kind == StorageEntryKind::Folder && entry.name == name)
@@ -33,25 +38,70 @@ pub(super) fn looks_like_mail(head: &[u8]) -> bool {
     lines(head).take_while(|line| !line.trim_ascii().is_empty()).any(is_field)
 }
 
-/// Returns the calendar name and colour that the beginning of an iCalendar file declares.
-pub(super) fn calendar_properties(head: &[u8]) -> (Option<String>, Option<String>) {
+/// The properties that an iCalendar file declares for its calendar.
+#[derive(Default)]
+pub(super) struct CollectionHead {
+    pub(super) name: Option<String>,
+    pub(super) colour: Option<String>,
+    pub(super) description: Option<String>,
+}
+
+/// Reads and decodes the complete lines at the beginning of a calendar or contact file.
+pub(super) async fn read_text_head(
+    storage: &dyn RemoteStorage,
+    path: &str,
+) -> Result<String, SourceError> {
+    let head = storage.read_range(path, 0, TEXT_HEAD_SIZE).await.map_err(to_source_error)?;
     let cut =
         head.iter().rposition(|byte| matches!(byte, b'\r' | b'\n')).map_or(head.len(), |at| at + 1);
     // In UTF-16, both bytes of the line ending must be kept.
     let head = &head[..(cut + usize::from(head.get(cut) == Some(&0))).min(head.len())];
-    let text = crate::text_file::text(head, "")
-        .unwrap_or_default()
-        .replace("\r\n ", "")
-        .replace("\r\n\t", "");
-    let value = |name: &str| {
-        let line = text.lines().find(|line| {
-            line.split([':', ';']).next().is_some_and(|one| one.eq_ignore_ascii_case(name))
-        })?;
-        Some(line.split_once(':')?.1.trim()).filter(|value| !value.is_empty())
+    // A decoding error is reported when the whole file is read.
+    Ok(crate::text_file::text(head, "").unwrap_or_else(|_| String::from_utf8_lossy(head).into()))
+}
+
+/// Parses the calendar properties in the result of [`read_text_head`].
+pub(super) fn calendar_properties(head: &str) -> CollectionHead {
+    let (text, mut depth) = (head.replace("\r\n ", "").replace("\r\n\t", ""), 0);
+    let mut properties = HashMap::new();
+    for (head, value) in text.lines().filter_map(|line| line.split_once(':')) {
+        match head.split(';').next().unwrap_or_default().to_ascii_uppercase().as_str() {
+            "BEGIN" => depth += 1,
+            "END" => depth -= 1,
+            name if depth == 1 && !value.trim().is_empty() => {
+                properties.entry(name.to_owned()).or_insert(value.trim());
+            }
+            _ => {}
+        }
+    }
+    let value = |name: &str| properties.get(name).map(|value| unescape_text(value));
+    let is_colour_name = |name: &String| name.bytes().all(|byte| byte.is_ascii_alphabetic());
+    let hexadecimal = value("X-APPLE-CALENDAR-COLOR").as_deref().and_then(colour);
+    CollectionHead {
+        name: value("X-WR-CALNAME").or_else(|| value("NAME")),
+        colour: hexadecimal.or_else(|| value("COLOR").filter(is_colour_name)),
+        description: value("X-WR-CALDESC").or_else(|| value("DESCRIPTION")),
+    }
+}
+
+/// Unescapes a TEXT value (RFC 5545 §3.3.11).
+fn unescape_text(value: &str) -> String {
+    let unescape = |piece: &str| {
+        piece.replace("\\n", "\n").replace("\\N", "\n").replace("\\,", ",").replace("\\;", ";")
     };
-    let name = value("X-WR-CALNAME")
-        .map(|name| name.replace("\\,", ",").replace("\\;", ";").replace("\\\\", "\\"));
-    (name, value("X-APPLE-CALENDAR-COLOR").and_then(colour))
+    value.split("\\\\").map(unescape).collect::<Vec<_>>().join("\\")
+}
+
+/// Returns whether a CSV file is the export of an address book. An unreadable file counts as one,
+/// so that the error is reported when it is fetched.
+pub(super) async fn is_address_book(
+    storage: &dyn RemoteStorage,
+    path: &str,
+) -> Result<bool, SourceError> {
+    match read_text_head(storage, path).await {
+        Err(SourceError::FolderUnreadable(_)) => Ok(true),
+        head => Ok(crate::contact_csv::is_address_book(&head?)),
+    }
 }
 
 pub(super) fn is_maildir(entries: &[StorageEntry]) -> bool {

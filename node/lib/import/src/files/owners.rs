@@ -213,6 +213,12 @@ impl OwnerSearch<'_> {
                     | (StorageEntryKind::Folder, "mbox") => {
                         self.add(stem, &domain, inner, entry);
                     }
+                    (StorageEntryKind::File, "csv")
+                        if self.wants(stem)
+                            && detect::is_address_book(self.storage, &inner).await? =>
+                    {
+                        self.add(stem, &domain, inner, entry);
+                    }
                     // The file may be an mbox without an extension, as in `/var/mail`.
                     (StorageEntryKind::File, _) if self.wants(&name) => {
                         match detect::read_head(self.storage, &inner).await {

@@ -8,7 +8,7 @@ use posthouse_remote_storage::{StorageEntry, StorageEntryKind, display_path, joi
 
 use super::{
     FileSource, FolderLayout, MAX_INDEX_SIZE,
-    detect::{self, is_mail_root, is_maildir, read_head},
+    detect::{self, CollectionHead, is_mail_root, is_maildir, read_head},
     gmail_labels, kerio, maildir, mbox, names,
     owners::UserRoot,
     pst, to_source_error,
@@ -57,7 +57,7 @@ impl FolderWalker<'_> {
                 .await
             }
             _ => match names::extension(&root.entry.name).1.as_str() {
-                "ics" | "vcf" => {
+                "ics" | "vcf" | "csv" => {
                     self.visit_object_files(
                         file.rsplit_once('/').map_or("", |(parent, _)| parent),
                         &[],
@@ -101,7 +101,8 @@ impl FolderWalker<'_> {
             _ => (path[path.len() - 1..].to_vec(), role),
         };
         self.files.layouts.insert(key.clone(), layout);
-        self.listing.items.push(SourceFolder { key, path, role, subscribed: true, colour: None });
+        let folder = SourceFolder { key, path, role, subscribed: true, ..SourceFolder::default() };
+        self.listing.items.push(folder);
     }
 
     fn visit_directory(&mut self, at: WalkPosition) -> BoxFuture<'_, Result<(), SourceError>> {
@@ -128,7 +129,7 @@ impl FolderWalker<'_> {
                     FolderLayout::Maildir(at.file.clone()),
                 );
                 let is_added = |entry: &&StorageEntry| {
-                    ["pst", "ost", "mbox", "mbx", "eml", "ics", "vcf"]
+                    ["pst", "ost", "mbox", "mbx", "eml", "ics", "vcf", "csv"]
                         .contains(&names::extension(&entry.name).1.as_str())
                 };
                 let added: Vec<_> = entries.iter().filter(is_added).cloned().collect();
@@ -234,6 +235,20 @@ impl FolderWalker<'_> {
                 }
                 "ics" | "vcf" => {
                     texts.push(entry.clone());
+                    continue;
+                }
+                "csv" => {
+                    let file = join(&at.file, &entry.name);
+                    if detect::is_address_book(&*self.files.storage, &file).await? {
+                        texts.push(entry.clone());
+                    } else {
+                        let reason = "The file is not an address book with English or German \
+                            column titles";
+                        self.report_error(
+                            &file,
+                            Err(SourceError::FolderUnreadable(reason.into())),
+                        )?;
+                    }
                     continue;
                 }
                 "msg" | "emlx" | "olm" | "dbx" | "nsf" | "zip" | "tgz" | "gz" | "7z" => {
@@ -392,18 +407,23 @@ impl FolderWalker<'_> {
         };
         for (wanted, role) in [("ics", calendar_role), ("vcf", FolderRole::Contacts)] {
             let mut rest = Vec::new();
-            for entry in entries.iter().filter(|entry| names::extension(&entry.name).1 == wanted) {
+            let is_wanted = |entry: &&StorageEntry| {
+                let extension = names::extension(&entry.name).1;
+                extension == wanted || (role == FolderRole::Contacts && extension == "csv")
+            };
+            for entry in entries.iter().filter(is_wanted) {
                 let file = join(folder, &entry.name);
-                let (name, colour) = match role {
-                    FolderRole::Contacts if last == ADDRESS_BOOKS_DIR => {
-                        (Some(names::unescape(names::extension(&entry.name).0)), None)
-                    }
+                let CollectionHead { name, colour, description } = match role {
+                    FolderRole::Contacts if last == ADDRESS_BOOKS_DIR => CollectionHead {
+                        name: Some(names::unescape(names::extension(&entry.name).0)),
+                        ..CollectionHead::default()
+                    },
                     _ if role == FolderRole::Contacts || entries.len() > MAX_CALENDARS => {
-                        (None, None)
+                        CollectionHead::default()
                     }
-                    _ => match read_head(&*self.files.storage, &file).await {
+                    _ => match detect::read_text_head(&*self.files.storage, &file).await {
                         // The error is reported when the file is fetched.
-                        Err(SourceError::FolderUnreadable(_)) => (None, None),
+                        Err(SourceError::FolderUnreadable(_)) => CollectionHead::default(),
                         head => detect::calendar_properties(&head?),
                     },
                 };
@@ -415,11 +435,9 @@ impl FolderWalker<'_> {
                             role,
                             FolderLayout::Objects(vec![(file, entry.clone())]),
                         );
-                        self.listing
-                            .items
-                            .last_mut()
-                            .into_iter()
-                            .for_each(|folder| folder.colour.clone_from(&colour));
+                        if let Some(folder) = self.listing.items.last_mut() {
+                            (folder.colour, folder.description) = (colour, description);
+                        }
                     }
                     None => rest.push((file, entry.clone())),
                 }

@@ -166,7 +166,7 @@ impl FolderTree {
         };
         let subscribed = is_inbox || self.subscribed.is_empty() || self.subscribed.contains(name);
         let key = name.iter().copied().map(char::from).collect();
-        Some(SourceFolder { key, path, role, subscribed, colour: None })
+        Some(SourceFolder { key, path, role, subscribed, colour: None, description: None })
     }
 
     /// For Gmail's All Mail folder, returns the labels whose messages are imported with other

@@ -2,27 +2,27 @@
 
 use std::borrow::Cow;
 
-use posthouse_import::spreadsheet::escape_formulas;
+use crate::spreadsheet::escape_formulas;
 
 /// The maximum number of records in a file.
 const MAX_RECORDS: usize = 20_000;
 /// The maximum number of fields in a record. Exports of mail servers have hundreds of columns.
 const MAX_FIELDS: usize = 512;
 /// The field separators, most common first.
-pub(super) const SEPARATORS: [char; 4] = [';', ',', '\t', '|'];
+pub const SEPARATORS: [char; 4] = [';', ',', '\t', '|'];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Record {
+pub struct Record {
     /// The 1-based spreadsheet row number. Empty rows count, and a multi-line cell occupies one
     /// row.
-    pub(super) line: usize,
+    pub line: usize,
     /// The trimmed fields.
-    pub(super) fields: Vec<String>,
+    pub fields: Vec<String>,
 }
 
 /// Converts line endings to line feeds and strips a leading `sep=;` line, which spreadsheets hide.
 /// Returns the text and the separator that the line declares.
-pub(super) fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
+pub fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
     let text = text.trim_start_matches('\u{feff}');
     let mut text = match text.contains('\r') {
         true => Cow::Owned(text.replace("\r\n", "\n").replace('\r', "\n")),
@@ -40,11 +40,7 @@ pub(super) fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
 
 /// Parses up to `max_records` records from the output of [`normalise`], skipping empty rows. The
 /// error message is meant for an administrator.
-pub(super) fn parse(
-    text: &str,
-    separator: char,
-    max_records: usize,
-) -> Result<Vec<Record>, String> {
+pub fn parse(text: &str, separator: char, max_records: usize) -> Result<Vec<Record>, String> {
     if text.contains('\0') {
         return Err("the file is not a text file: save the table as CSV".into());
     }
@@ -124,7 +120,7 @@ fn typographically_quoted_field(text: &str, ends: [char; 2]) -> Option<(Cow<'_, 
 
 /// Formats one record, escaping fields that a spreadsheet would run as formulas. Reading the record
 /// back with [`parse`] yields the fields still escaped, trimmed and without carriage returns.
-pub(super) fn line<'a>(fields: impl IntoIterator<Item = &'a str>) -> String {
+pub fn line<'a>(fields: impl IntoIterator<Item = &'a str>) -> String {
     let quoted = fields
         .into_iter()
         .map(|field| format!("\"{}\"", escape_formulas(field).replace('"', "\"\"")));
