@@ -14,7 +14,7 @@ use posthouse_store::{
 use crate::{
     MigrationAmount, MigrationJob,
     context::SourceRun,
-    entries::{self, ObjectResult},
+    entries::{self, ParsedFile},
     ledger::{ImportedItem, ImportedObject, Ledger, LedgerRecord, ShortHash, hash, shorten},
     retry::{RetryingSource, batches},
     target::{RemainingQuota, RunError, split_refusal, unexpected_response},
@@ -27,7 +27,7 @@ const MAX_OBJECTS: usize = 200_000;
 const WRITE_CONCURRENCY: usize = 64;
 
 /// The objects in a source item, or the reason why the item cannot be read.
-type ParsedItem = Result<Vec<ObjectResult>, String>;
+type ParsedItem = Result<ParsedFile, String>;
 
 /// A source folder that is being synchronised.
 struct FolderSync<'a> {
@@ -66,7 +66,7 @@ fn parse_item(fetched: FetchResult, is_cards: bool, is_server: bool) -> ParsedIt
     };
     let single = (is_server && !is_cards).then(|| entries::parse_single_object(text.to_vec()));
     let found = match single {
-        Some(Ok(entry)) => Ok(vec![Ok(entry)]),
+        Some(Ok(entry)) => Ok(ParsedFile { objects: vec![Ok(entry)], ..ParsedFile::default() }),
         _ if is_cards => entries::parse_contacts(&text, MAX_OBJECTS),
         _ => entries::parse_calendar(&text, MAX_OBJECTS),
     };
@@ -180,8 +180,14 @@ impl ObjectImporter<'_> {
         for (entry, found) in all {
             let mut item =
                 ImportedItem { version: Some(entry.version.clone()), objects: Vec::new() };
-            let failed = |reason| vec![Err((String::new(), reason))];
-            for found in found.unwrap_or_else(failed) {
+            let ParsedFile { objects, warnings, .. } = found.unwrap_or_else(|reason| ParsedFile {
+                objects: vec![Err((String::new(), reason))],
+                ..ParsedFile::default()
+            });
+            for warning in warnings {
+                run.tracker.report_warning(&folder, &warning.subject, &warning.reason);
+            }
+            for found in objects {
                 match found {
                     Err((label, reason)) => {
                         let what = format!("{label} {}", describe_item(sync.folder, entry));

@@ -1,6 +1,7 @@
 //! Tests that run migrations from an in-memory source into a real store and directory.
 
 mod mail;
+mod object_files;
 mod objects;
 mod scheduler;
 mod unreliable_source;
@@ -238,6 +239,7 @@ impl ImportSource for MockSource {
                 role: *role,
                 subscribed,
                 colour: Some("#112233".into()),
+                description: None,
             }
         };
         let all: Vec<_> = self.0.lock().folders.iter().map(folder).collect();

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use posthouse_calendar::property;
 use posthouse_groupware::{Calendar, ics_file};
 use posthouse_import::{
     SourceFlags,
@@ -259,7 +260,6 @@ impl MailboxWriter<'_> {
             FolderUse::Contacts => ADDRESS_BOOKS_DIR,
             _ => return Ok(()),
         };
-        let name = folder.property(Property::NAME).unwrap_or(&folder.slug);
         let (parent, mut after) = (format!("{root}/{parent}/"), String::new());
         let (mut texts, mut size) = (Vec::new(), 0);
         loop {
@@ -280,13 +280,7 @@ impl MailboxWriter<'_> {
             texts.extend(objects.into_iter().filter_map(|object| object.content));
             let is_last = !more || after.is_empty();
             if !texts.is_empty() && (is_last || size > MAX_OBJECT_FILE_SIZE) {
-                self.write_object_file(
-                    &parent,
-                    name,
-                    folder.purpose == FolderUse::Contacts,
-                    std::mem::take(&mut texts),
-                )
-                .await?;
+                self.write_object_file(&parent, folder, std::mem::take(&mut texts)).await?;
                 size = 0;
             }
             if is_last {
@@ -298,11 +292,12 @@ impl MailboxWriter<'_> {
     async fn write_object_file(
         &mut self,
         parent: &str,
-        name: &str,
-        is_cards: bool,
+        folder: &ObjectFolder,
         texts: Vec<Bytes>,
     ) -> Result<(), ExportError> {
-        let (all, now, title) = (texts.len(), self.export.now, name.to_owned());
+        let name = folder.property(Property::NAME).unwrap_or(&folder.slug);
+        let is_cards = folder.purpose == FolderUse::Contacts;
+        let (all, now, properties) = (texts.len(), self.export.now, property::for_export(folder));
         let task = tokio::task::spawn_blocking(move || match is_cards {
             true => (
                 texts
@@ -315,7 +310,7 @@ impl MailboxWriter<'_> {
             false => {
                 let calendars: Vec<_> =
                     texts.iter().filter_map(|text| Calendar::parse(text).ok()).collect();
-                (ics_file::join(&calendars, &title, &ZONES, now), calendars.len())
+                (ics_file::join(&calendars, &properties, &ZONES, now), calendars.len())
             }
         });
         let (file, count) = task.await.map_err(std::io::Error::other)?;

@@ -2,6 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use posthouse_calendar::property;
+use posthouse_groupware::ics_file::CalendarProperties;
 use posthouse_import::{FolderRole, SourceFolder};
 use posthouse_store::{
     BodyHash, FolderId, FolderUse, Object, ObjectChange, ObjectFolder, ObjectKind, ObjectSelector,
@@ -39,16 +41,6 @@ const DEFAULT_FOLDER_NAMES: [&str; 20] = [
     "notizen",
     "persönlich",
 ];
-
-/// The property in which CalDAV stores the colour of a calendar.
-const COLOUR_PROPERTY: &str = "{http://apple.com/ns/ical/}calendar-color";
-
-fn colour_element(value: &str) -> Option<String> {
-    let digits = value.strip_prefix('#')?.get(..6)?;
-    let element =
-        format!("<calendar-color xmlns=\"http://apple.com/ns/ical/\">#{digits}</calendar-color>");
-    digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then_some(element)
-}
 
 /// Returns, for each folder, whether it is the default folder of its kind.
 pub(super) fn default_folders(folders: &[SourceFolder], is_server: bool) -> Vec<bool> {
@@ -107,6 +99,9 @@ impl ObjectImporter<'_> {
             Some(local) => (local.id.0, false),
             None => (self.create_folder(sync, purpose(sync, kind)).await?, true),
         };
+        if kind.is_none() || is_created {
+            self.copy_properties(sync.folder, id).await?;
+        }
         if kind.is_none() {
             let mapping = FolderMapping {
                 origin: self.source_run.origin,
@@ -119,20 +114,29 @@ impl ObjectImporter<'_> {
         Ok(id)
     }
 
+    /// Gives a local folder the colour and description of its source, unless it has its own.
+    async fn copy_properties(&self, source: &SourceFolder, id: u64) -> Result<(), RunError> {
+        let (colour, description) = (source.colour.clone(), source.description.clone());
+        let imported = CalendarProperties { name: None, colour, description };
+        let local = self.local_folders.iter().find(|local| local.id.0 == id);
+        let properties = local.map(|local| property::from_import(local, &imported));
+        if let Some(properties) = properties.filter(|properties| !properties.is_empty()) {
+            let target = &self.source_run.run.target;
+            let change = ObjectChange::SetProperties { folder: FolderId(id), properties };
+            target.request(Request::ChangeObjects { mailbox: target.mailbox, change }).await?;
+        }
+        Ok(())
+    }
+
     async fn create_folder(
         &mut self,
         sync: &FolderSync<'_>,
         purpose: FolderUse,
     ) -> Result<u64, RunError> {
         let target = &self.source_run.run.target;
-        let values = [
-            (Property::NAME, Some(display_name(sync.folder))),
-            (COLOUR_PROPERTY, sync.folder.colour.as_deref().and_then(colour_element)),
-        ];
-        let values = values.into_iter().filter(|(_, value)| value.is_some());
-        let properties =
-            values.map(|(name, value)| Property { viewer: None, name: name.into(), value });
-        let (slug, properties) = (slug(sync, purpose), properties.collect());
+        let value = Some(display_name(sync.folder));
+        let properties = vec![Property { viewer: None, name: Property::NAME.into(), value }];
+        let slug = slug(sync, purpose);
         let change = ObjectChange::CreateFolder { purpose, slug, properties };
         let request = Request::ChangeObjects { mailbox: target.mailbox, change };
         let Response::ObjectFolders(created) = target.request(request).await? else {
