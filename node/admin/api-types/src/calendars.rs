@@ -123,4 +123,9 @@ pub struct CalendarImport {
     /// The number of entries that were not processed before the time limit. Import the file again
     /// to continue.
     pub left: usize,
+    /// The columns, rows and versions that were skipped, and the values that could not be read or
+    /// were guessed. After 100 warnings, a last one counts the rest.
+    #[serde(default)]
+    #[schema(required)]
+    pub warnings: Vec<NotImported>,
 }

@@ -62,8 +62,8 @@ pub enum CalendarCommand {
         #[command(flatten)]
         which: CalendarSelector,
     },
-    /// Import an `.ics` file with events, tasks or notes, or a `.vcf` file with contacts. Existing
-    /// items are replaced only by newer versions. No invitations are sent.
+    /// Import an `.ics` file with events, tasks or notes, or a `.vcf` or `.csv` file with contacts.
+    /// Existing items are replaced only by newer versions. No invitations are sent.
     #[command(after_help = "\
 Examples:
   posthouse calendar import anna Calendar old-calendar.ics
@@ -134,7 +134,7 @@ async fn import(session: &CliSession, which: &CalendarSelector, file: &Path) -> 
 
 /// Summarises the result of an import.
 fn describe_import(report: &CalendarImport) -> String {
-    let CalendarImport { new, changed, same, refused, reasons, left } = report;
+    let CalendarImport { new, changed, same, refused, reasons, left, warnings } = report;
     let mut lines =
         vec![format!("{new} new, {changed} changed, {same} unchanged, {refused} rejected.")];
     lines.extend(reasons.iter().map(|reason| {
@@ -144,6 +144,7 @@ fn describe_import(report: &CalendarImport) -> String {
     if *refused > reasons.len() {
         lines.push("  …".to_owned());
     }
+    lines.extend(warnings.iter().map(|it| format!("Warning: {}: {}", it.what, it.why)));
     if *left > 0 {
         lines.push(format!(
             "The import timed out with {left} items remaining: import the file again."

@@ -203,6 +203,34 @@ async fn contacts_without_a_uid_are_not_duplicated() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn outlook_csv_is_imported_once_and_unread_columns_are_named() {
+    let (_node, mut anna, _) = started().await;
+    let path = own(&mut anna, "contacts").await;
+    let file = "First Name,Last Name,E-mail Address,Hobby\r\nIda,Holm,ida@y.test,Golf\r\n";
+    let found = import(&mut anna, &path, file).await;
+    assert_eq!(counts(&found), [1, 0, 0, 0, 0], "{found}");
+    assert_eq!(found["warnings"][0]["what"], "Hobby");
+    assert_eq!(counts(&import(&mut anna, &path, file).await), [0, 0, 1, 0, 0]);
+    let text = get(&mut anna, &format!("{path}/export")).await.text();
+    assert!(text.contains("FN:Ida Holm\r\n") && text.contains("EMAIL:ida@y.test\r\n"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn later_download_of_a_feed_changes_neither_events_nor_calendar_properties() {
+    let (_node, mut anna, _) = started().await;
+    let path = own(&mut anna, "calendar").await;
+    let feed = |day: u32, colour: &str| {
+        let head = format!("X-APPLE-CALENDAR-COLOR:{colour}\r\nX-WR-CALDESC:Term 1\r\n");
+        let events = [("none", "Maths"), ("none", "French"), ("1", "Trip")];
+        calendar(&[head, events.map(|(uid, subject)| event(uid, day, subject)).concat()])
+    };
+    assert_eq!(counts(&import(&mut anna, &path, &feed(1, "#00FF00")).await), [3, 0, 0, 0, 0]);
+    assert_eq!(counts(&import(&mut anna, &path, &feed(2, "#0000FF")).await), [0, 0, 3, 0, 0]);
+    let text = get(&mut anna, &format!("{path}/export")).await.text();
+    assert!(text.contains("X-APPLE-CALENDAR-COLOR:#00ff00\r\nX-WR-CALDESC:Term 1\r\n"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn administrator_access_to_calendars_is_audited() {
     let (node, mut anna, _) = started().await;
     let other = node.domain("other.test").await;

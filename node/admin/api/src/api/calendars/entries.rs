@@ -1,9 +1,9 @@
-//! Splits an iCalendar or vCard file into the objects that are stored.
+//! Splits an iCalendar, vCard or CSV file into the objects that are stored.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 
 use posthouse_migration::entries::{
-    ObjectFileError, ObjectResult, ParsedObject, RejectedObject, parse_calendar, parse_contacts,
+    ObjectFileError, ObjectResult, ParsedFile, ParsedObject, parse_calendar, parse_contacts,
 };
 use posthouse_store::{FolderUse, ObjectFolder, ObjectKind};
 
@@ -19,7 +19,7 @@ pub(super) fn parse_entries(
     folder: &ObjectFolder,
     file: &[u8],
     tld: &str,
-) -> Result<(Vec<ParsedObject>, Vec<RejectedObject>), Problem> {
+) -> Result<ParsedFile, Problem> {
     let text = posthouse_import::text_file::text(file, tld).map_err(|error| {
         let problem = Problem::invalid("file", error.reason);
         match error.remedy {
@@ -32,39 +32,27 @@ pub(super) fn parse_entries(
         FolderUse::Contacts => parse_contacts(file, MAX_ENTRIES),
         _ => parse_calendar(file, MAX_ENTRIES),
     };
-    let mut rejected = Vec::new();
-    // Deduplicate by UID, because some exports list the same contact in several groups.
-    let mut index_by_uid: HashMap<String, usize> = HashMap::new();
-    let mut entries: Vec<ParsedObject> = Vec::new();
-    for one in all.map_err(parse_error)? {
-        let entry = match one.and_then(|entry| check_kind(folder, entry)) {
-            Ok(entry) => entry,
-            Err(reason) => {
-                rejected.push(reason);
-                continue;
-            }
-        };
-        match index_by_uid.get(&entry.metadata.ident).and_then(|index| entries.get(*index)) {
-            None => {
-                index_by_uid.insert(entry.metadata.ident.clone(), entries.len());
-                entries.push(entry);
-            }
-            Some(same) if same.hash == entry.hash => {}
-            Some(_) => {
-                let reason = "another entry in the file has the same UID".to_owned();
-                rejected.push((entry.label, reason));
-            }
+    let mut parsed = all.map_err(parse_error)?;
+    // An event and a task may share a UID in a file, but not in a folder.
+    let mut uids = HashSet::new();
+    let check = |entry: ObjectResult| {
+        let entry = check_kind(folder, entry?)?;
+        if uids.insert(entry.metadata.ident.clone()) {
+            return Ok(entry);
         }
-    }
-    Ok((entries, rejected))
+        Err((entry.label, "another entry in the file has the same UID".to_owned()))
+    };
+    parsed.objects = parsed.objects.into_iter().map(check).collect();
+    Ok(parsed)
 }
 
 fn parse_error(error: ObjectFileError) -> Problem {
     let remedy = match error {
         ObjectFileError::TooMany(..) => "Split it into several files.",
-        ObjectFileError::Invalid(_) => {
+        ObjectFileError::InvalidTable(_) => "Correct the file and import it again.",
+        ObjectFileError::Invalid(_) | ObjectFileError::NotContacts => {
             "Use iCalendar files (.ics) for calendars, task lists and notebooks, and vCard files \
-             (.vcf) for address books."
+             (.vcf) or CSV files with English or German column titles for address books."
         }
     };
     Problem::invalid("file", error.to_string()).remedy(remedy)

@@ -8,6 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_macros::operation;
+use posthouse_calendar::property;
 use posthouse_groupware::{Calendar, ics_file};
 use posthouse_migration::entries::ZONES;
 use posthouse_store::{FolderUse, ObjectSelector};
@@ -58,7 +59,7 @@ async fn export(
     let task = tokio::task::spawn_blocking(move || {
         let calendars: Vec<Calendar<'_>> =
             texts.iter().filter_map(|text| Calendar::parse(text).ok()).collect();
-        ics_file::join(&calendars, &name, &ZONES, now)
+        ics_file::join(&calendars, &property::for_export(&folder), &ZONES, now)
     });
     let file = task.await.map_err(|error| Problem::internal(&error.to_string()))?;
     Ok((headers("text/calendar; charset=utf-8", "calendar.ics"), file).into_response())

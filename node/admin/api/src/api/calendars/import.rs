@@ -1,5 +1,5 @@
-//! Imports iCalendar and vCard files. No invitations are sent, and importing the same file again is
-//! safe.
+//! Imports iCalendar, vCard and CSV files. No invitations are sent, and importing the same file
+//! again is safe.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -7,12 +7,13 @@ use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{CalendarImport, NotImported};
+use posthouse_calendar::property;
 use posthouse_directory::new_id;
-use posthouse_groupware::{Revision, ics_file};
-use posthouse_migration::entries::{ParsedObject, RejectedObject, revision};
+use posthouse_groupware::{FileWarning, Revision, ics_file};
+use posthouse_migration::entries::{ParsedObject, RejectedObject, content_hash, revision};
 use posthouse_store::{
-    BodyHash, FolderId, FolderUse, MailboxId, ObjectFolder, ObjectSelector, Precondition, Refusal,
-    Request, Response, Stores,
+    BodyHash, FolderId, FolderUse, MailboxId, ObjectChange, ObjectFolder, ObjectSelector,
+    Precondition, Refusal, Request, Response, Stores,
 };
 use tokio::{sync::Semaphore, time::Instant};
 use uuid::Uuid;
@@ -27,6 +28,8 @@ const _: () =
     assert!(MAX_IMPORT_BYTES <= ics_file::MAX_FILE_SIZE, "a file that is taken must be read");
 /// The maximum number of rejection reasons in a response.
 const MAX_REASONS: usize = 20;
+/// The maximum number of warnings in a response, which exceeds the number of Outlook's columns.
+const MAX_WARNINGS: usize = 100;
 /// The number of objects that are stored concurrently, so that they share disk syncs.
 const MAX_CONCURRENT_WRITES: usize = 64;
 /// Limits how many files are parsed concurrently. Parsing takes many times a file's size in memory.
@@ -42,11 +45,20 @@ fn record_rejection(report: &mut CalendarImport, (what, why): RejectedObject) {
     }
 }
 
+/// Returns the first warnings, and a last one that counts the others.
+fn list_warnings(warnings: Vec<FileWarning>) -> Vec<NotImported> {
+    let omitted = warnings.len().saturating_sub(MAX_WARNINGS);
+    let count = (omitted > 0).then(|| FileWarning::new("…", &format!("{omitted} more warnings")));
+    let listed = warnings.into_iter().take(MAX_WARNINGS).chain(count);
+    listed.map(|warning| NotImported { what: warning.subject, why: warning.reason }).collect()
+}
+
 /// A stored object with the same UID as an imported entry.
 struct ExistingObject {
     name: String,
     only: Precondition,
     revised: Revision,
+    content: BodyHash,
 }
 
 enum EntryOutcome {
@@ -131,14 +143,16 @@ async fn plan(
         let mut stored: HashMap<String, ExistingObject> = HashMap::new();
         home.objects(context, folder, (ObjectSelector::Names(names), true), |object| {
             let (only, revised) = (Precondition::Body(object.body), revision(&object));
+            let content = content_hash(object.content.as_deref().unwrap_or_default());
             let name = object.row.name;
-            stored.insert(name.clone(), ExistingObject { name, only, revised });
+            stored.insert(name.clone(), ExistingObject { name, only, revised, content });
         })
         .await?;
         for (entry, name) in batch {
             match stored.remove(&name) {
                 Some(existing)
-                    if entry.revised.is_none_or(|revised| revised <= existing.revised) =>
+                    if entry.revised.is_none_or(|revised| revised <= existing.revised)
+                        || content_hash(&entry.text) == existing.content =>
                 {
                     report.same += 1;
                 }
@@ -165,9 +179,20 @@ async fn import(
     let read =
         tokio::task::spawn_blocking(move || parse_entries(&target_folder, &file, &tld)).await;
     drop(permit);
-    let (entries, rejected) = read.map_err(|error| Problem::internal(&error.to_string()))??;
-    let mut report = CalendarImport::default();
-    rejected.into_iter().for_each(|reason| record_rejection(&mut report, reason));
+    let parsed = read.map_err(|error| Problem::internal(&error.to_string()))??;
+    let warnings = list_warnings(parsed.warnings);
+    let mut report = CalendarImport { warnings, ..CalendarImport::default() };
+    let mut entries = Vec::new();
+    for object in parsed.objects {
+        match object {
+            Ok(entry) => entries.push(entry),
+            Err(reason) => record_rejection(&mut report, reason),
+        }
+    }
+    let properties = property::from_import(&folder, &parsed.properties);
+    if !properties.is_empty() {
+        home.change(context, ObjectChange::SetProperties { folder: folder.id, properties }).await?;
+    }
     let steps = plan(context, home, &folder, (entries, &mut report)).await?;
     let target = ImportTarget {
         stores: context.stores.clone(),
@@ -193,8 +218,8 @@ async fn import(
 }
 
 /// Imports a file of up to 50 MB and 20,000 entries into one of the caller's calendars (`.ics`) or
-/// address books (`.vcf`). An entry with the same UID is replaced only by a newer version. No
-/// invitations are sent.
+/// address books (`.vcf` or `.csv`). An entry with the same UID is replaced only by a newer
+/// version. No invitations are sent.
 #[operation(POST "/session/calendars/{calendar}/import", Authenticated,
     max_body = MAX_IMPORT_BYTES, tag = "session",
     request_body(content_type = "application/octet-stream", content = Vec<u8>))]
@@ -208,8 +233,8 @@ async fn import_own_calendar(
 }
 
 /// Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book
-/// (`.vcf`). An entry with the same UID is replaced only by a newer version. No invitations are
-/// sent.
+/// (`.vcf` or `.csv`). An entry with the same UID is replaced only by a newer version. No
+/// invitations are sent.
 #[operation(POST "/users/{id}/calendars/{calendar}/import", ChangeAccounts,
     max_body = MAX_IMPORT_BYTES, tag = "users",
     request_body(content_type = "application/octet-stream", content = Vec<u8>))]

@@ -68,7 +68,7 @@ function Publication({ path, known }: { path: string; known?: Schemas["Publicati
 function Files({ path, calendar }: { path: string; calendar: Calendar }) {
   // the same file may come twice
   const again = useRef<() => void>(null);
-  const ending = calendar.kind === "contacts" ? ".vcf" : ".ics";
+  const ending = calendar.kind === "contacts" ? ".vcf, .csv" : ".ics";
   const take = useChange((file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import`, file));
   return (
     <Stack gap="xs">
@@ -88,13 +88,14 @@ function Files({ path, calendar }: { path: string; calendar: Calendar }) {
 
 /** What became of a file. */
 function Taken({ found }: { found: Schemas["CalendarImport"] }) {
-  const whole = found.refused === 0 && found.left === 0;
+  const whole = found.refused === 0 && found.left === 0 && found.warnings.length === 0;
   return (
     <Alert color={whole ? "green" : "yellow"} variant="light" role="status"
       title={t("{added} new, {changed} updated, {same} unchanged, {refused} rejected", { added: found.new, changed: found.changed, same: found.same, refused: found.refused })}>
       {found.left > 0 && <Text size="sm">{t("The import timed out with {n} items left. Import the file again to continue.", { n: found.left })}</Text>}
       {found.reasons.map((one, index) => <Text key={index} size="sm" className="wrap">{one.what || t("Unnamed")}: {said(one.why)}</Text>)}
       {found.refused > found.reasons.length && <Text size="sm">…</Text>}
+      {found.warnings.map((one, index) => <Text key={index} size="sm" className="wrap">{one.what || t("Unnamed")}: {said(one.why)}</Text>)}
     </Alert>
   );
 }
