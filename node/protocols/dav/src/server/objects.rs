@@ -11,7 +11,7 @@ use posthouse_calendar::{
     CalendarError, MAX_ATTEMPTS, NotifyScope, PreparedPut, PutRequest, PutResult, are_cheap,
 };
 use posthouse_directory::ShareAccess;
-use posthouse_groupware::{Calendar, ics_file, sharing};
+use posthouse_groupware::{Calendar, ics_file, sharing, upgrade_vcard_21};
 use posthouse_store::{
     Object, ObjectChange, ObjectMetadata, ObjectSelector, Precondition, Property, Refusal, Request,
     Response as StoreResponse,
@@ -44,6 +44,13 @@ fn put_response(view: &CollectionView, stored: PutResult) -> Response {
     response
 }
 
+/// Returns the content that a GET serves for an object.
+fn served_content(view: &CollectionView, object: &Object) -> Bytes {
+    let text = view.visible_content(object);
+    let upgraded = view.is_address_book().then(|| upgrade_vcard_21(&text)).flatten();
+    upgraded.map_or(text, Bytes::from)
+}
+
 impl DavContext {
     pub(super) async fn get(self: &Arc<Self>, request: DavRequest) -> Result<Response, DavError> {
         let DavRequest { viewer, path, headers, .. } = request;
@@ -65,9 +72,10 @@ impl DavContext {
                     (header::LAST_MODIFIED, http_date(modified_seconds(&object))),
                     (SCHEDULE_TAG, schedule_tag(&object)),
                 ];
-                let is_cheap = view.access.is_none() || are_cheap([&object]);
+                let is_cheap =
+                    (view.access.is_none() && !view.is_address_book()) || are_cheap([&object]);
                 let text =
-                    self.compute(is_cheap, move |_| Ok(view.visible_content(&object))).await?;
+                    self.compute(is_cheap, move |_| Ok(served_content(&view, &object))).await?;
                 Ok((fixed, text).into_response())
             }
             DavPath::Collection(home, slug) => {
@@ -92,7 +100,7 @@ impl DavContext {
             (ObjectSelector::All, true),
             state,
             |_, (view, texts), object| {
-                texts.push(view.visible_content(&object));
+                texts.push(served_content(view, &object));
                 Ok(())
             },
         );
@@ -105,7 +113,13 @@ impl DavContext {
             let calendars: Vec<Calendar<'_>> =
                 texts.iter().filter_map(|text| Calendar::parse(text).ok()).collect();
             let name = view.folder.property(Property::NAME).unwrap_or(&view.slug);
-            let file = ics_file::join(&calendars, name, &context.time_zones(&view), context.now());
+            // The description is not part of what a public link or a free/busy share reveals.
+            let properties = match view.access {
+                None => posthouse_calendar::property::for_export(&view.folder),
+                Some(_) => ics_file::CalendarProperties::named(name),
+            };
+            let zones = context.time_zones(&view);
+            let file = ics_file::join(&calendars, &properties, &zones, context.now());
             Ok(([(header::CONTENT_TYPE, "text/calendar; charset=utf-8")], file).into_response())
         };
         self.compute(false, join).await

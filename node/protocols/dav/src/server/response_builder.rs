@@ -127,6 +127,7 @@ pub(super) fn address_data(requested: &RequestedProperties, text: &[u8]) -> Stri
         let card = Card::parse(text).ok()?;
         (card.version() != Some(version)).then(|| card.to_version(version))
     });
+    let in_version = in_version.or_else(|| posthouse_groupware::upgrade_vcard_21(text));
     let text = in_version.as_deref().unwrap_or(text);
     let written = card_selection(requested)
         .and_then(|selection| Some(Card::parse(text).ok()?.render_selection(&selection)));

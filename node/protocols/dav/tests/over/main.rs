@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod attacks;
+mod exported_files;
 mod scheduling;
 mod sharing;
 mod support;
