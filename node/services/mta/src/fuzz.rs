@@ -24,7 +24,7 @@ pub const TEXTS: &[&[u8]] = &[
 /// Parses arbitrary input as an MTA-STS policy, a Received field, an SRS address, a time schedule
 /// and a message with an invitation.
 pub fn text(data: &[u8]) {
-    if let Some(calendar) = posthouse_mime::calendar_part(data) {
+    if let Some(calendar) = posthouse_groupware::calendar_text(data) {
         assert!(calendar.chars().count() <= data.len());
     }
     let text = &*String::from_utf8_lossy(data);

@@ -1,5 +1,8 @@
 //! Extracts the iTIP content of a message and determines how well its author is authenticated.
 
+#[cfg(test)]
+mod encoding_tests;
+
 use std::sync::Arc;
 
 use posthouse_directory::{AccountId, DeliveryTarget, Directory};
@@ -55,7 +58,7 @@ impl ItipContent {
 
     /// Parses the whole message.
     pub(super) fn parse(message: &[u8]) -> Self {
-        let found = match posthouse_mime::calendar_part(message) {
+        let found = match posthouse_groupware::calendar_text(message) {
             Some(text) => Invitation::parse(&Header::parse(message), text),
             None if may_have_winmail(message) && is_winmail_meeting(message) => {
                 Err("The meeting request is inside winmail.dat, which only Outlook can read. The \
