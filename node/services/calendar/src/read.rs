@@ -31,9 +31,9 @@ impl CalendarService {
     /// Returns the time zones for a calendar, with the calendar's own zone as the default.
     pub fn time_zones(&self, view: &CollectionView) -> TimeZones {
         let property_text = |name| property::text(&view.folder, name);
-        let named =
-            property_text(property::TIME_ZONE_ID).or_else(|| property_text(property::TIME_ZONE));
-        named.and_then(|zone| self.zones.with_default(&zone)).unwrap_or_else(|| self.zones.clone())
+        let zones = |name| self.zones.with_default(property_text(name)?.trim());
+        let own = zones(property::TIME_ZONE_ID).or_else(|| zones(property::TIME_ZONE));
+        own.unwrap_or_else(|| self.zones.clone())
     }
 
     /// Calls `visit` for each object in a folder that is visible to the viewer, reading in batches.

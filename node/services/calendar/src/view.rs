@@ -4,7 +4,8 @@ use bytes::Bytes;
 use posthouse_directory::{AccountId, ShareAccess};
 use posthouse_groupware::{Calendar, sharing};
 use posthouse_store::{
-    FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind, ObjectMetadata,
+    DEFAULT_OBJECT_FOLDERS, FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind,
+    ObjectMetadata,
 };
 use uuid::Uuid;
 
@@ -32,12 +33,28 @@ pub struct CollectionView {
     pub may_send: bool,
     /// Whether the viewer may read private events.
     pub sees_private: bool,
+    /// Whether this is the owner's default folder of its kind. Invitations arrive in the default
+    /// calendar.
+    pub is_default: bool,
     pub other_calendars: Vec<FolderId>,
     /// For free/busy access, the key with which resource names are hashed.
     pub masking_key: Option<[u8; 32]>,
     /// For free/busy access, the owner's addresses. Events that the owner has declined count as
     /// free.
     pub(crate) owner_addresses: Vec<String>,
+}
+
+/// Returns whether `folder` is the one that the mailbox started with. If that calendar has been
+/// deleted, invitations arrive in the first one that the store lists.
+fn is_default(folder: &ObjectFolder, all: &[ObjectFolder]) -> bool {
+    let is_initial = |one: &ObjectFolder| {
+        DEFAULT_OBJECT_FOLDERS
+            .iter()
+            .any(|(purpose, slug, _)| *purpose == one.purpose && *slug == one.slug)
+    };
+    let calendars = all.iter().filter(|one| one.purpose == FolderUse::Calendar);
+    let default_calendar = calendars.min_by_key(|one| !is_initial(one));
+    is_initial(folder) || default_calendar.is_some_and(|one| one.id == folder.id)
 }
 
 impl CollectionView {
@@ -53,6 +70,7 @@ impl CollectionView {
             access: None,
             may_send: true,
             sees_private: true,
+            is_default: is_default(folder, all),
             other_calendars: all.iter().filter(is_other).map(|one| one.id).collect(),
             masking_key: None,
             owner_addresses: Vec::new(),

@@ -94,7 +94,7 @@ impl CalendarService {
         let is_cheap = is_cheap_data(&text) && are_cheap(&existing);
         let (actor, target) = (viewer.clone(), view.clone());
         let prepare = move |service: &Self| match target.is_address_book() {
-            true => service.prepare_card(&text),
+            true => service.prepare_card(existing.as_ref(), &text),
             false => service.prepare_event(&actor, &target, existing.as_ref(), text, send_messages),
         };
         let prepared = self.compute(is_cheap, prepare).await?;
@@ -177,11 +177,17 @@ impl CalendarService {
         }
     }
 
-    fn prepare_card(&self, text: &[u8]) -> Result<PreparedPut, CalendarError> {
+    fn prepare_card(
+        &self,
+        before: Option<&Object>,
+        text: &[u8],
+    ) -> Result<PreparedPut, CalendarError> {
         let mut card = Card::parse(text)?;
-        let uid = posthouse_directory::new_id().to_string();
+        let uid = before.map(|before| before.row.facts.ident.clone());
+        let uid = uid.unwrap_or_else(|| posthouse_directory::new_id().to_string());
         let is_rewritten = card.ensure_uid(&uid);
         let (facts, text) = (card.metadata()?, card.to_bytes().into());
+        crate::check_same_uid(before, &facts)?;
         Ok(PreparedPut { text, is_rewritten, facts, keeps_schedule_tag: false, mail: Vec::new() })
     }
 
@@ -252,6 +258,7 @@ impl CalendarService {
         let other = other.map(Bytes::from);
         let calendar = other.as_deref().map_or(Ok(new), Calendar::parse)?;
         let mut found = extract_metadata(&calendar, &zones)?;
+        crate::check_same_uid(before, &found)?;
         if !view.folder.accepts(found.kind) {
             return Err(CalendarError::UnsupportedKind);
         }
