@@ -49,7 +49,7 @@ pub(super) fn views_of_kind(all: &[CollectionView], kind: RecordKind) -> Vec<Col
             && (kind == RecordKind::Event || place.masking_key.is_none())
     };
     let mut views: Vec<CollectionView> = all.iter().filter(accepts_kind).cloned().collect();
-    views.sort_by_key(|place| place.folder.purpose != kind.folder_use());
+    views.sort_by_key(|place| (place.folder.purpose != kind.folder_use(), !place.is_default));
     views
 }
 

@@ -4,7 +4,7 @@ use std::{cmp::Ordering, collections::HashMap};
 
 use posthouse_directory::ShareAccess;
 use posthouse_mailbox::ancestors;
-use posthouse_store::{EmailFolder, Folder, FolderUse};
+use posthouse_store::{EmailFolder, Folder, FolderUse, ModSeq};
 use serde_json::{Value, json};
 
 use super::{MailAccount, email, ids, sharing};
@@ -81,18 +81,39 @@ pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResul
     Ok(get.response(&mail.folders_state(found.folders_state), records(&mail, &found.value)))
 }
 
+/// Splits an intermediate state into the state at which the client started, and the modseq of the
+/// list of changes with the number of its ids that were sent. The store cannot list changes up to
+/// an earlier modseq, so an intermediate state is valid only until the next change.
+fn split_state(state: &str) -> (&str, Option<(ModSeq, usize)>) {
+    let parts = || {
+        let (at, rest) = state.strip_prefix('p')?.split_once('_')?;
+        let (sent, start) = rest.split_once('_')?;
+        Some((start, Some((at.parse().ok()?, sent.parse().ok()?))))
+    };
+    parts().unwrap_or((state, None))
+}
+
 pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (changes, mail) = (ChangesRequest::parse(&arguments)?, MailAccount::from_call(call).await?);
-    let since = mail
-        .parse_folders_state(&changes.since_state)
-        .ok_or_else(ChangesRequest::cannot_calculate)?;
+    let (state, page) = split_state(&changes.since_state);
+    let since = mail.parse_folders_state(state).ok_or_else(ChangesRequest::cannot_calculate)?;
     let found = mail.emails.folder_changes(since).await?;
-    let lists = email::change_lists(&found.value, ids::folder);
-    if lists.iter().map(Vec::len).sum::<usize>() > changes.max_ids() {
-        return Err(ChangesRequest::cannot_calculate());
-    }
+    let skipped = match page {
+        None => 0,
+        Some((at, sent)) if at == found.folders_state => sent,
+        Some(_) => return Err(ChangesRequest::cannot_calculate()),
+    };
+    let all = email::change_lists(&found.value, ids::folder);
+    let end = skipped.saturating_add(changes.max_ids());
+    let has_more = end < all.iter().map(Vec::len).sum::<usize>();
+    let mut on_page = (0_usize..).map(|index| (skipped..end).contains(&index));
+    let lists = all.map(|list| list.into_iter().filter(|_| on_page.next() == Some(true)).collect());
+    let new_state = match has_more {
+        true => format!("p{}_{end}_{state}", found.folders_state),
+        false => mail.folders_state(found.folders_state),
+    };
     let only_counts = found.value.only_counts && !found.value.updated.is_empty();
-    let mut response = changes.response(&mail.folders_state(found.folders_state), false, lists);
+    let mut response = changes.response(&new_state, has_more, lists);
     response["updatedProperties"] = json!(only_counts.then_some(COUNT_PROPERTIES));
     Ok(response)
 }

@@ -1,6 +1,7 @@
 //! Tests and helpers for calendars, tasks, notes and contacts.
 
 mod cards;
+mod default_folder;
 mod events;
 mod round_trip;
 mod sharing;

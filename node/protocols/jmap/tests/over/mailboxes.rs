@@ -10,6 +10,39 @@ use crate::{
 };
 
 #[tokio::test]
+async fn folder_changes_are_paged_by_max_changes() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let set = async |arguments: Value| anna.call("Mailbox/set", arguments).await;
+    let page = async |state: &Value| {
+        anna.call("Mailbox/changes", json!({ "sinceState": state, "maxChanges": 1 })).await
+    };
+    let old = set(json!({ "create": { "a": { "name": "A" } } })).await;
+    let create = json!({ "b": { "name": "B" }, "c": { "name": "C" } });
+    let new = set(json!({ "create": create, "destroy": [old["created"]["a"]["id"]] })).await;
+    let (mut state, mut pages) = (new["oldState"].clone(), Vec::new());
+    for has_more in [true, true, false] {
+        let changes = page(&state).await;
+        assert_eq!(changes["hasMoreChanges"], has_more, "{changes}");
+        pages.push(json!([changes["created"], changes["updated"], changes["destroyed"]]));
+        state = changes["newState"].clone();
+    }
+    assert_eq!(state, new["newState"]);
+    for expected in [
+        json!([[new["created"]["b"]["id"]], [], []]),
+        json!([[new["created"]["c"]["id"]], [], []]),
+        json!([[], [], [old["created"]["a"]["id"]]]),
+    ] {
+        assert!(pages.contains(&expected), "{pages:?}");
+    }
+
+    // Continuing after another change could skip a folder.
+    let first = page(&new["oldState"]).await;
+    set(json!({ "destroy": [first["created"][0]] })).await;
+    assert_eq!(page(&first["newState"]).await["type"], "cannotCalculateChanges");
+}
+
+#[tokio::test]
 async fn folders_are_created_moved_and_destroyed() {
     let server = TestServer::new().await;
     let (anna, inbox) = (&server.anna, server.anna.folder_with_role("inbox").await);
