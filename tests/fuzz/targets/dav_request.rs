@@ -2,9 +2,12 @@
 //! [`posthouse_dav::fuzz`].
 #![no_main]
 
-use posthouse_dav::fuzz::{headers, mkcol, path, propfind, proppatch, report, seeds, sharing, xml};
+use posthouse_dav::fuzz::{
+    headers, mkcol, path, propfind, proppatch, report, seeds, sharing, upload, xml,
+};
 
-const PARSERS: [fn(&[u8]); 8] = [xml, propfind, proppatch, mkcol, report, sharing, path, headers];
+const PARSERS: [fn(&[u8]); 9] =
+    [xml, propfind, proppatch, mkcol, report, sharing, path, headers, upload];
 
 /// Returns the inputs of the unit tests, once for each parser.
 fn begin() -> Vec<Vec<u8>> {
@@ -12,6 +15,7 @@ fn begin() -> Vec<Vec<u8>> {
     inputs.extend([
         "/dav/cal/00000000-0000-0000-0000-000000000001/a%20b/c.ics",
         "([\"a\"]) (Not <b>)",
+        "BEGIN:VCALENDAR\r\nMETHOD:PUB\r\n LISH\r\nEND:VCALENDAR\r\n",
     ]);
     let all =
         (0..PARSERS.len() as u8).flat_map(|parser| inputs.iter().map(move |seed| (parser, seed)));

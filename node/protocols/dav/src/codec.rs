@@ -10,6 +10,7 @@ mod filter;
 mod headers;
 mod multistatus;
 pub mod name;
+pub mod object_text;
 mod path;
 mod propfind;
 mod proppatch;
@@ -24,7 +25,8 @@ pub use error::{FailedCondition, RequestError};
 pub use filter::parse_utc_time;
 pub use headers::{DavHeaders, Depth, Preconditions};
 pub use multistatus::{
-    Multistatus, PropertyResult, principal_search_property_set, schedule_response,
+    CheckedProperty, Multistatus, PropertyResult, principal_search_property_set,
+    refused_properties, schedule_response,
 };
 pub use name::XmlName;
 pub use path::{DavPath, Home, HomeKind, INBOX, OUTBOX, PathError};

@@ -2,6 +2,7 @@
 
 use crate::codec::{
     DavHeaders, DavPath, Element, Mkcol, Propfind, Proppatch, Report, RequestError, SharingRequest,
+    object_text,
 };
 
 /// Parses arbitrary bytes as XML, and checks that a parsed document round-trips.
@@ -53,6 +54,15 @@ pub fn headers(value: &[u8]) {
             assert!(matches!(status, Ok(()) | Err(304 | 412)));
         }
     }
+}
+
+/// Converts arbitrary bytes as an uploaded object, and checks that no METHOD remains.
+pub fn upload(body: &[u8]) {
+    let text = object_text::to_utf8_lossy(body);
+    let stripped =
+        object_text::without_method(text.as_bytes()).unwrap_or_else(|| text.into_bytes());
+    assert!(std::str::from_utf8(&stripped).is_ok());
+    assert_eq!(object_text::without_method(&stripped), None);
 }
 
 /// Checks that an error has a body that states the reason.
@@ -110,6 +120,27 @@ mod tests {
             try_all(&body);
             let noise: Vec<u8> = (0..40).map(|_| random.random()).collect();
             try_all(&noise);
+        }
+    }
+
+    #[test]
+    fn uploads_of_random_lines_are_converted() {
+        let parts: [&[u8]; 10] = [
+            b"BEGIN:A\n",
+            b"BEGIN:B\r\n",
+            b"END:A\n",
+            b"METHOD:",
+            b"\n",
+            b"\r\n ",
+            b"\xc3",
+            b"\xb6",
+            b"\0",
+            b"a",
+        ];
+        let mut random = StdRng::seed_from_u64(3);
+        for _ in 0..1_000 {
+            let body = [(); 12].map(|()| parts[random.random_range(0..parts.len())]).concat();
+            upload(&body);
         }
     }
 

@@ -17,8 +17,10 @@ mod propfind;
 mod proppatch;
 mod published;
 mod report;
+mod resource;
 mod response_builder;
 mod schedule_outbox;
+mod time_zone;
 mod view;
 mod viewer;
 mod workers;
@@ -81,6 +83,8 @@ struct DavRequest {
     headers: DavHeaders,
     /// The media type of the body.
     content_type: String,
+    /// The charset parameter of the media type.
+    charset: Option<String>,
     body: Bytes,
 }
 
@@ -129,6 +133,13 @@ fn media_type(headers: &HeaderMap) -> String {
     kind.trim().to_ascii_lowercase()
 }
 
+fn charset(headers: &HeaderMap) -> Option<String> {
+    let parameters = headers.get(header::CONTENT_TYPE)?.to_str().ok()?.split(';');
+    let mut parameters = parameters.filter_map(|parameter| parameter.split_once('='));
+    let (_, value) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"))?;
+    Some(value.trim().trim_matches('"').to_owned())
+}
+
 impl DavContext {
     async fn handle(self: &Arc<Self>, request: Request) -> Result<Response, DavError> {
         let (parts, body) = request.into_parts();
@@ -162,6 +173,7 @@ impl DavContext {
             original_uri: parts.extensions.get::<Uri>().cloned(),
             headers,
             content_type: media_type(&parts.headers),
+            charset: charset(&parts.headers),
             body: read_body(&parts.headers, body, limit).await?,
         };
         match method {

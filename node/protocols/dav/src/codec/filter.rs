@@ -12,6 +12,22 @@ use super::name::{CALDAV, StaticName, cal, card};
 
 /// The maximum number of elements in a filter. Each one is evaluated against every object.
 const MAX_CONDITIONS: usize = 500;
+/// The standard properties whose value can be a date or a time.
+const TIME_PROPERTIES: &[&str] = &[
+    "ACKNOWLEDGED",
+    "COMPLETED",
+    "CREATED",
+    "DTEND",
+    "DTSTAMP",
+    "DTSTART",
+    "DUE",
+    "EXDATE",
+    "FREEBUSY",
+    "LAST-MODIFIED",
+    "RDATE",
+    "RECURRENCE-ID",
+    "TRIGGER",
+];
 
 /// Parses `CALDAV:filter`.
 pub(super) fn parse_calendar_filter(filter: &Element) -> Result<ComponentFilter, RequestError> {
@@ -22,7 +38,27 @@ pub(super) fn parse_calendar_filter(filter: &Element) -> Result<ComponentFilter,
         _ => return Err(cal::VALID_FILTER.into()),
     };
     // Any other root would match nothing, and the client would conclude that the calendar is empty.
-    if found.name == "VCALENDAR" { Ok(found) } else { Err(cal::VALID_FILTER.into()) }
+    let is_valid = found.name == "VCALENDAR" && is_satisfiable(&found);
+    if is_valid { Ok(found) } else { Err(cal::VALID_FILTER.into()) }
+}
+
+/// Returns whether a filter nests components as iCalendar does, and applies time ranges only to
+/// what has a time (RFC 4791 §7.8). Extension components and properties are not restricted.
+fn is_satisfiable(filter: &ComponentFilter) -> bool {
+    let parent = filter.name.as_str();
+    let is_valid_child = |child: &ComponentFilter| match child.name.as_str() {
+        "VCALENDAR" => false,
+        "VEVENT" | "VTODO" | "VJOURNAL" | "VFREEBUSY" => parent == "VCALENDAR",
+        "VALARM" => matches!(parent, "VEVENT" | "VTODO"),
+        "VTIMEZONE" => parent == "VCALENDAR" && child.time_range.is_none(),
+        "STANDARD" | "DAYLIGHT" => parent == "VTIMEZONE" && child.time_range.is_none(),
+        _ => true,
+    };
+    let is_valid_property = |PropertyFilter { name, time_range, .. }: &PropertyFilter| {
+        time_range.is_none() || name.starts_with("X-") || TIME_PROPERTIES.contains(&name.as_str())
+    };
+    filter.properties.iter().all(is_valid_property)
+        && filter.components.iter().all(|child| is_valid_child(child) && is_satisfiable(child))
 }
 
 /// Parses `CARDDAV:filter`.

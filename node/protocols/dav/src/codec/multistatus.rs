@@ -8,6 +8,9 @@ use super::writer::XmlWriter;
 /// A property name with its value, or with the status code that explains why it has none.
 pub type PropertyResult<'a> = (NameRef<'a>, Result<PropertyValue<'a>, u16>);
 
+/// A property that a request sets or removes, with the condition that this violates, if any.
+pub type CheckedProperty<'a> = (NameRef<'a>, Option<StaticName>);
+
 /// The body of a 207 Multi-Status response.
 #[derive(Debug)]
 pub struct Multistatus {
@@ -40,6 +43,14 @@ impl Multistatus {
             if let Some(condition) = condition {
                 writer.element((DAV, "error"), &[], |writer| condition.write(writer));
             }
+        });
+    }
+
+    /// Adds a resource whose PROPPATCH has failed; see [`refused_properties`].
+    pub fn add_refused(&mut self, href: &str, properties: &[CheckedProperty<'_>]) {
+        self.writer.element((DAV, "response"), &[], |writer| {
+            writer.text((DAV, "href"), href);
+            write_refused(writer, properties);
         });
     }
 
@@ -101,6 +112,26 @@ pub fn principal_search_property_set(properties: &[(StaticName, &str)]) -> Vec<u
     writer.finish()
 }
 
+/// Builds the response to a MKCALENDAR or MKCOL whose properties cannot all be set (RFC 5689 §3).
+/// Requests that set properties are atomic, so the valid ones get 424 Failed Dependency.
+pub fn refused_properties(root: StaticName, properties: &[CheckedProperty<'_>]) -> Vec<u8> {
+    let mut writer = XmlWriter::new(root);
+    write_refused(&mut writer, properties);
+    writer.finish()
+}
+
+fn write_refused(writer: &mut XmlWriter, properties: &[CheckedProperty<'_>]) {
+    for (name, condition) in properties {
+        writer.element((DAV, "propstat"), &[], |writer| {
+            writer.element((DAV, "prop"), &[], |writer| writer.empty(*name));
+            writer.text((DAV, "status"), &status_line(condition.map_or(424, |_| 403)));
+            if let Some(condition) = condition {
+                writer.element((DAV, "error"), &[], |writer| writer.empty(*condition));
+            }
+        });
+    }
+}
+
 /// Writes the properties grouped by status, those with values first. At least one `propstat` is
 /// written, because a response without one is invalid.
 pub(super) fn write_propstats(
@@ -129,7 +160,7 @@ pub(super) fn write_propstats(
     }
 }
 
-fn status_line(status: u16) -> String {
+pub(super) fn status_line(status: u16) -> String {
     let reason = match status {
         200 => "OK",
         401 => "Unauthorized",
@@ -228,7 +259,7 @@ mod tests {
             accepted,
         };
         let color = "<calendar-color xmlns=\"http://apple.com/ns/ical/\">#fff</calendar-color>";
-        let nested = vec![("/p/".into(), vec![(dav::DISPLAY_NAME, Ok("P".into()))])];
+        let nested = vec![("/p/".into(), Some(vec![(dav::DISPLAY_NAME, Ok("P".into()))]))];
         let privileges = vec![dav::READ, cal::READ_FREE_BUSY];
         let values: Vec<(PropertyResult<'_>, &str)> = vec![
             (

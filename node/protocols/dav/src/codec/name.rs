@@ -149,6 +149,7 @@ pub mod cal {
         VALID_CALENDAR_DATA "valid-calendar-data"
         VALID_CALENDAR_OBJECT_RESOURCE "valid-calendar-object-resource"
         VALID_FILTER "valid-filter"
+        VALID_ORGANIZER "valid-organizer"
         VALID_SCHEDULING_MESSAGE "valid-scheduling-message"
         VALID_TIMEZONE "valid-timezone"
     }

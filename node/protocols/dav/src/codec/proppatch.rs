@@ -17,6 +17,15 @@ pub enum PropertyChange {
     Remove(XmlName),
 }
 
+impl PropertyChange {
+    pub fn name(&self) -> &XmlName {
+        match self {
+            Self::Set(element) => &element.name,
+            Self::Remove(name) => name,
+        }
+    }
+}
+
 /// A request to create a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mkcol {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use posthouse_mime::utc;
 
-use super::multistatus::{PropertyResult, write_propstats};
+use super::multistatus::{PropertyResult, status_line, write_propstats};
 use super::name::{CALDAV, CS, DAV, NameRef, StaticName, cal, dav};
 use super::writer::XmlWriter;
 
@@ -35,8 +35,8 @@ pub enum PropertyValue<'a> {
     Acl(Vec<Ace>),
     /// The value of `CS:invite`: the owner, followed by the sharees.
     Sharees(Vec<Sharee>),
-    /// Resources with their properties, for `expand-property`.
-    Resources(Vec<(String, Vec<PropertyResult<'a>>)>),
+    /// Resources with their properties, for `expand-property`. A missing resource has none.
+    Resources(Vec<(String, Option<Vec<PropertyResult<'a>>>)>),
     /// The whole property element, as serialised by [`super::Element::to_xml`].
     Raw(Cow<'a, str>),
 }
@@ -119,7 +119,10 @@ impl PropertyValue<'_> {
                 for (href, results) in resources {
                     writer.element((DAV, "response"), &[], |writer| {
                         writer.text((DAV, "href"), href);
-                        write_propstats(writer, results, false);
+                        match results {
+                            Some(results) => write_propstats(writer, results, false),
+                            None => writer.text((DAV, "status"), &status_line(404)),
+                        }
                     });
                 }
             }

@@ -11,12 +11,13 @@ use super::{
     DavContext, DavRequest,
     address_list::is_address_list,
     error::DavError,
-    proppatch::{is_protected, to_stored_property},
+    proppatch::to_stored_property,
     view::{purpose, shared_folder_id},
 };
 use crate::codec::{
     CollectionType, DavPath, HomeKind, Mkcol,
-    name::{cal, card},
+    name::{CALDAV, DAV, cal, card},
+    refused_properties,
 };
 
 impl DavContext {
@@ -51,10 +52,12 @@ impl DavContext {
             };
             return Err(crate::codec::RequestError::from(name).into());
         }
+        if let Some(refusal) = self.refuse_invalid_properties(&mkcol, is_calendar) {
+            return Ok(refusal);
+        }
         let mut properties: Vec<Property> = mkcol
             .properties
             .iter()
-            .filter(|element| !is_protected(&element.name))
             .map(|element| {
                 let (name, value) = to_stored_property(element);
                 Property { viewer: None, name, value: Some(value) }
@@ -77,5 +80,20 @@ impl DavContext {
         let change = ObjectChange::CreateFolder { purpose, slug: slug.clone(), properties };
         self.request(Request::ChangeObjects { mailbox: request.viewer.mailbox(), change }).await?;
         Ok((StatusCode::CREATED, [(header::CACHE_CONTROL, "no-cache")]).into_response())
+    }
+
+    /// Returns the response to a request with a property that cannot be set. RFC 4791 suggests 207,
+    /// but clients take that for success, so both methods use the 403 of RFC 5689.
+    fn refuse_invalid_properties(&self, mkcol: &Mkcol, is_calendar: bool) -> Option<Response> {
+        let checked =
+            mkcol.properties.iter().map(|one| (one.name.parts(), self.violated_condition(one)));
+        let checked: Vec<_> = checked.collect();
+        let root =
+            if is_calendar { (CALDAV, "mkcalendar-response") } else { (DAV, "mkcol-response") };
+        let kind = [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
+        let is_refused = checked.iter().any(|(_, condition)| condition.is_some());
+        is_refused.then(|| {
+            (StatusCode::FORBIDDEN, kind, refused_properties(root, &checked)).into_response()
+        })
     }
 }

@@ -5,6 +5,20 @@ use std::{collections::HashSet, sync::Arc};
 use posthouse_store::{Object, ObjectSelector};
 
 use super::{DavContext, error::DavError, view::CollectionView};
+use crate::codec::object_text;
+
+fn is_utf8(object: &Object) -> bool {
+    object.content.as_ref().is_none_or(|content| std::str::from_utf8(content).is_ok())
+}
+
+/// Converts the content to UTF-8. The store can hold other bytes, for example from a backup, and an
+/// XML response cannot carry them.
+fn with_utf8_content(mut object: Object) -> Object {
+    if !is_utf8(&object) {
+        object.content = object.content.map(|content| object_text::to_utf8_lossy(&content).into());
+    }
+    object
+}
 
 impl DavContext {
     /// Calls `visit` for each object in a folder that is visible to the viewer, reading in batches.
@@ -19,7 +33,7 @@ impl DavContext {
         let context = self.clone();
         self.service
             .fold_objects(view, which, state, move |_, state, object| {
-                visit(&context, state, object)
+                visit(&context, state, with_utf8_content(object))
             })
             .await
     }
@@ -52,6 +66,10 @@ impl DavContext {
         name: &str,
     ) -> Result<Option<Object>, DavError> {
         let which = ObjectSelector::Names(self.stored_names(view, vec![name.to_owned()]).await?);
-        Ok(self.fetch_batch(view, (which, true), String::new()).await?.0.pop())
+        let object = self.fetch_batch(view, (which, true), String::new()).await?.0.pop();
+        if object.as_ref().is_none_or(is_utf8) {
+            return Ok(object);
+        }
+        self.compute(false, move |_| Ok(object.map(with_utf8_content))).await
     }
 }

@@ -8,12 +8,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_calendar::{
-    CalendarError, MAX_ATTEMPTS, NotifyScope, PreparedPut, PutRequest, PutResult, are_cheap,
+    CalendarError, MAX_ATTEMPTS, MAX_INLINE_BYTES, NotifyScope, PreparedPut, PutRequest, PutResult,
+    are_cheap, check_same_uid,
 };
 use posthouse_directory::ShareAccess;
 use posthouse_groupware::{Calendar, ics_file, sharing, upgrade_vcard_21};
 use posthouse_store::{
-    Object, ObjectChange, ObjectMetadata, ObjectSelector, Precondition, Property, Refusal, Request,
+    Object, ObjectChange, ObjectSelector, Precondition, Property, Refusal, Request,
     Response as StoreResponse,
 };
 
@@ -25,16 +26,20 @@ use super::{
     properties::{content_type, modified_seconds},
     view::{CollectionView, DavCollection},
 };
-use crate::codec::{DavPath, FailedCondition, HomeKind, http_date, name::cal};
+use crate::codec::{
+    DavPath, HomeKind, http_date,
+    name::{cal, card},
+    object_text,
+};
 
 const SCHEDULE_TAG: HeaderName = HeaderName::from_static("schedule-tag");
 
 /// Builds the response to a PUT. No ETag is sent if the stored data differs from the request body
 /// (RFC 4791 §5.3.4).
-fn put_response(view: &CollectionView, stored: PutResult) -> Response {
+fn put_response(view: &CollectionView, stored: PutResult, is_converted: bool) -> Response {
     let status = if stored.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
     let mut response = status.into_response();
-    let tag = stored.body.map(|body| content_etag(view, body));
+    let tag = stored.body.filter(|_| !is_converted).map(|body| content_etag(view, body));
     let schedule = Some(format_schedule_tag(stored.id, stored.schedule_modseq));
     for (name, tag) in [(header::ETAG, tag), (SCHEDULE_TAG, schedule)] {
         if let Some(Ok(tag)) = tag.map(|tag| tag.parse()) {
@@ -49,6 +54,31 @@ fn served_content(view: &CollectionView, object: &Object) -> Bytes {
     let text = view.visible_content(object);
     let upgraded = view.is_address_book().then(|| upgrade_vcard_21(&text)).flatten();
     upgraded.map_or(text, Bytes::from)
+}
+
+/// Returns the body of a PUT in the form in which it is stored, or `None` if it has that form.
+fn convert_body(
+    body: &[u8],
+    label: Option<&str>,
+    kind: HomeKind,
+) -> Result<Option<Bytes>, DavError> {
+    let undecodable = || {
+        let condition = match kind {
+            HomeKind::Calendars => cal::VALID_CALENDAR_DATA,
+            HomeKind::AddressBooks => card::VALID_ADDRESS_DATA,
+        };
+        let reason = "The text cannot be decoded. Send UTF-8, or name the charset in Content-Type.";
+        DavError::RejectedWithReason(condition.into(), reason.to_owned())
+    };
+    let decoded = match object_text::is_utf8(body, label) {
+        true => None,
+        false => Some(Bytes::from(object_text::to_utf8(body, label).ok_or_else(undecodable)?)),
+    };
+    let stripped = match kind {
+        HomeKind::Calendars => object_text::without_method(decoded.as_deref().unwrap_or(body)),
+        HomeKind::AddressBooks => None,
+    };
+    Ok(stripped.map(Bytes::from).or(decoded))
 }
 
 impl DavContext {
@@ -132,8 +162,12 @@ impl DavContext {
         if is_address_list(*home, slug) {
             return Err(DavError::Status(403));
         }
+        let (body, label, kind) = (request.body.clone(), request.charset.clone(), home.kind);
+        let is_cheap = body.len() <= MAX_INLINE_BYTES && object_text::is_utf8(&body, None);
+        let converted =
+            self.compute(is_cheap, move |_| convert_body(&body, label.as_deref(), kind)).await?;
         for attempt in 0..MAX_ATTEMPTS {
-            let view = self.find_collection(&request.viewer, *home, slug).await?;
+            let view = self.find_destination(&request.viewer, *home, slug).await?;
             view.require(ShareAccess::Write)?;
             let is_resource_calendar = self.is_resource_calendar(&view);
             // With `If-None-Match: *`, the read is skipped and the store checks that the object is
@@ -151,14 +185,14 @@ impl DavContext {
             let put = PutRequest {
                 name: name.clone(),
                 existing,
-                text: request.body.clone(),
+                text: converted.as_ref().unwrap_or(&request.body).clone(),
                 send_messages: true,
             };
             match self.put_object(&request.viewer.account, &view, put).await {
                 // A concurrent write has won, so the scheduling effects must be computed again.
                 Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
                 Err(error) => return Err(view.to_dav_error(error)),
-                Ok(stored) => return Ok(put_response(&view, stored)),
+                Ok(stored) => return Ok(put_response(&view, stored, converted.is_some())),
             }
         }
         Err(CalendarError::contended().into())
@@ -229,7 +263,7 @@ impl DavContext {
             return Err(DavError::Status(403));
         }
         let view = self.find_collection(&request.viewer, *home, slug).await?;
-        let target = self.find_collection(&request.viewer, target_path.0, &target_path.1).await?;
+        let target = self.find_destination(&request.viewer, target_path.0, &target_path.1).await?;
         view.require(ShareAccess::Read)?;
         target.require(ShareAccess::Write)?;
         let object = self.fetch_object(&view, name).await?.ok_or(DavError::Status(404))?;
@@ -323,8 +357,8 @@ impl DavContext {
     }
 }
 
-/// Checks that COPY or MOVE may overwrite the destination. A different meeting is never
-/// overwritten, because its participants would not be notified.
+/// Checks that COPY or MOVE may overwrite the destination. An object with another UID is
+/// never overwritten.
 fn check_replaceable(
     target: &CollectionView,
     existing: Option<&Object>,
@@ -336,10 +370,5 @@ fn check_replaceable(
     if !overwrite {
         return Err(DavError::Status(412));
     }
-    let facts = &existing.row.facts;
-    if facts.flags & ObjectMetadata::MEETING != 0 && facts.ident != object.row.facts.ident {
-        let href = target.object_href(&existing.row.name);
-        return Err(FailedCondition::WithHrefs(cal::NO_UID_CONFLICT, vec![href]).into());
-    }
-    Ok(())
+    check_same_uid(Some(existing), &object.row.facts).map_err(|error| target.to_dav_error(error))
 }

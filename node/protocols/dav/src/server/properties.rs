@@ -1,6 +1,6 @@
 //! Computes the properties of each resource.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::BTreeSet};
 
 use posthouse_directory::{AccountId, ShareAccess};
 use posthouse_groupware::MAX_SIZE;
@@ -17,7 +17,7 @@ use super::{
 use crate::codec::{
     Ace, DavPath, Home, HomeKind, PropertyResult, PropertyValue, Propfind, Sharee, XmlName,
     http_date,
-    name::{StaticName, cal, card, cs, dav},
+    name::{CALDAV, CARDDAV, NameRef, StaticName, cal, card, cs, dav},
 };
 
 /// A resource whose properties can be requested.
@@ -26,7 +26,8 @@ pub(super) enum DavResource<'a> {
     Principals,
     Principal(&'a Principal),
     Home(Home),
-    Inbox,
+    /// The scheduling inbox, with the calendar that receives invitations.
+    Inbox(Option<&'a CollectionView>),
     Outbox,
     Folder(&'a CollectionView),
     Object(&'a CollectionView, &'a Object),
@@ -34,7 +35,7 @@ pub(super) enum DavResource<'a> {
     AddressListCard(&'a DirectoryCard),
 }
 
-/// The properties that `allprop` returns: the common ones of RFC 4918 and of calendars.
+/// The live properties that `allprop` returns.
 const ALLPROP_PROPERTIES: &[StaticName] = &[
     dav::DISPLAY_NAME,
     dav::RESOURCE_TYPE,
@@ -42,10 +43,24 @@ const ALLPROP_PROPERTIES: &[StaticName] = &[
     dav::GET_CONTENT_TYPE,
     dav::GET_CONTENT_LENGTH,
     dav::GET_LAST_MODIFIED,
-    dav::SYNC_TOKEN,
     cs::GET_CTAG,
-    cal::SUPPORTED_CALENDAR_COMPONENT_SET,
 ];
+/// Further live properties that `propname` lists. RFC 6578 §4 and RFC 4791 §5.2.3 exclude them from
+/// `allprop`.
+const PROPNAME_PROPERTIES: &[StaticName] =
+    &[dav::SYNC_TOKEN, cal::SUPPORTED_CALENDAR_COMPONENT_SET];
+
+/// Returns the names of the properties that clients have stored on a resource. A viewer with
+/// free/busy access cannot list them.
+fn stored_property_names<'a>(
+    resource: &DavResource<'a>,
+) -> impl Iterator<Item = NameRef<'a>> + use<'a> {
+    let stored: &'a [Property] = match *resource {
+        DavResource::Folder(view) if view.masking_key.is_none() => &view.folder.properties,
+        _ => &[],
+    };
+    stored.iter().filter_map(|one| one.name.strip_prefix('{')?.rsplit_once('}'))
+}
 
 pub(super) fn content_type(kind: ObjectKind) -> &'static str {
     match kind {
@@ -72,27 +87,33 @@ impl DavContext {
         resource: &DavResource<'a>,
         requested: &'a Propfind,
     ) -> Vec<PropertyResult<'a>> {
-        let one = |name: &'a XmlName| {
-            (name.parts(), self.property_value(viewer, resource, name.parts()).ok_or(404))
+        let result =
+            |name: NameRef<'a>| (name, self.property_value(viewer, resource, name).ok_or(404));
+        let existing = |names: BTreeSet<NameRef<'a>>| {
+            names.into_iter().map(result).filter(|(_, value)| value.is_ok())
         };
+        let mut names: BTreeSet<NameRef<'a>> = BTreeSet::new();
         match requested {
-            Propfind::Properties(names) => names.iter().map(one).collect(),
-            Propfind::All(more) => {
-                let defaults = ALLPROP_PROPERTIES.iter().filter_map(|name| {
-                    Some((*name, Ok(self.property_value(viewer, resource, *name)?)))
-                });
-                defaults.chain(more.iter().map(one)).collect()
+            Propfind::Properties(listed) => {
+                listed.iter().map(|name| result(name.parts())).collect()
+            }
+            Propfind::All(included) => {
+                names.extend(ALLPROP_PROPERTIES.iter().copied());
+                // RFC 4791 §5.2 and RFC 6352 §6.2 exclude their properties from `allprop`.
+                let stored = stored_property_names(resource);
+                names.extend(stored.filter(|name| ![CALDAV, CARDDAV].contains(&name.0)));
+                names.retain(|name| included.iter().all(|other| other.parts() != *name));
+                existing(names).chain(included.iter().map(|name| result(name.parts()))).collect()
             }
             Propfind::Names => {
-                let present = ALLPROP_PROPERTIES
-                    .iter()
-                    .filter(|name| self.property_value(viewer, resource, **name).is_some());
-                present.map(|name| (*name, Ok(PropertyValue::Empty))).collect()
+                names.extend(ALLPROP_PROPERTIES.iter().chain(PROPNAME_PROPERTIES).copied());
+                names.extend(stored_property_names(resource));
+                existing(names).map(|(name, _)| (name, Ok(PropertyValue::Empty))).collect()
             }
         }
     }
 
-    fn property_value<'a>(
+    pub(super) fn property_value<'a>(
         &self,
         viewer: &Viewer,
         resource: &DavResource<'a>,
@@ -151,7 +172,7 @@ impl DavContext {
                 cal::SUPPORTED_CALENDAR_COMPONENT_SETS if home.kind == HomeKind::Calendars => None,
                 _ => None,
             },
-            DavResource::Inbox => inbox_property(viewer, name),
+            DavResource::Inbox(default_calendar) => inbox_property(*default_calendar, name),
             DavResource::Outbox => match name {
                 dav::RESOURCE_TYPE => {
                     Some(PropertyValue::Names(vec![dav::COLLECTION, cal::SCHEDULE_OUTBOX]))
@@ -173,6 +194,9 @@ impl DavContext {
             },
             DavResource::AddressListCard(one) => match name {
                 dav::RESOURCE_TYPE => Some(PropertyValue::Empty),
+                dav::SUPPORTED_REPORT_SET => {
+                    Some(PropertyValue::Reports(object_reports(HomeKind::AddressBooks)))
+                }
                 dav::GET_ETAG => Some(one.etag().into()),
                 dav::GET_CONTENT_TYPE => Some(content_type(ObjectKind::Contact).into()),
                 dav::GET_CONTENT_LENGTH => Some(one.text.len().to_string().into()),
@@ -293,9 +317,7 @@ const SUPPORTED_CARD_FORMATS: PropertyValue<'static> = PropertyValue::Formats(
 );
 
 fn supported_collation(is_calendar: bool) -> StaticName {
-    let namespace =
-        if is_calendar { crate::codec::name::CALDAV } else { crate::codec::name::CARDDAV };
-    (namespace, "supported-collation")
+    (if is_calendar { CALDAV } else { CARDDAV }, "supported-collation")
 }
 
 fn has_per_user_value(view: &CollectionView, name: &str) -> bool {
@@ -306,13 +328,21 @@ pub(super) fn modified_seconds(object: &Object) -> i64 {
     i64::try_from(object.changed.0 / 1000).unwrap_or(0)
 }
 
-fn supported_reports(kind: HomeKind) -> PropertyValue<'static> {
-    let own: &[StaticName] = match kind {
-        HomeKind::Calendars => &[cal::CALENDAR_QUERY, cal::CALENDAR_MULTIGET, cal::FREE_BUSY_QUERY],
-        HomeKind::AddressBooks => &[card::ADDRESSBOOK_QUERY, card::ADDRESSBOOK_MULTIGET],
+/// Returns the reports that apply to a single object.
+fn object_reports(kind: HomeKind) -> Vec<StaticName> {
+    let (query, multiget) = match kind {
+        HomeKind::Calendars => (cal::CALENDAR_QUERY, cal::CALENDAR_MULTIGET),
+        HomeKind::AddressBooks => (card::ADDRESSBOOK_QUERY, card::ADDRESSBOOK_MULTIGET),
     };
-    let all = own.iter().copied().chain([dav::SYNC_COLLECTION, dav::EXPAND_PROPERTY]);
-    PropertyValue::Reports(all.collect())
+    vec![query, multiget, dav::EXPAND_PROPERTY]
+}
+
+/// Returns the reports that apply to a collection.
+fn supported_reports(kind: HomeKind) -> PropertyValue<'static> {
+    let mut all = object_reports(kind);
+    all.extend((kind == HomeKind::Calendars).then_some(cal::FREE_BUSY_QUERY));
+    all.push(dav::SYNC_COLLECTION);
+    PropertyValue::Reports(all)
 }
 
 fn owner_href(viewer: &Viewer, resource: &DavResource<'_>) -> String {
@@ -342,7 +372,7 @@ fn privileges(resource: &DavResource<'_>) -> Vec<StaticName> {
             }
         }
         DavResource::Home(_) => ShareAccess::Write,
-        DavResource::Inbox => {
+        DavResource::Inbox(_) => {
             all.extend([
                 cal::SCHEDULE_DELIVER,
                 cal::SCHEDULE_DELIVER_INVITE,
@@ -374,15 +404,17 @@ fn privileges(resource: &DavResource<'_>) -> Vec<StaticName> {
     all
 }
 
-fn inbox_property<'a>(viewer: &Viewer, name: (&str, &str)) -> Option<PropertyValue<'a>> {
+fn inbox_property<'a>(
+    default_calendar: Option<&CollectionView>,
+    name: (&str, &str),
+) -> Option<PropertyValue<'a>> {
     match name {
         dav::RESOURCE_TYPE => {
             Some(PropertyValue::Names(vec![dav::COLLECTION, cal::SCHEDULE_INBOX]))
         }
         dav::DISPLAY_NAME => Some("Inbox".into()),
         cal::SCHEDULE_DEFAULT_CALENDAR_URL => {
-            let home = viewer.home(HomeKind::Calendars);
-            Some(hrefs(&[DavPath::Collection(home, "calendar".to_owned())]))
+            Some(PropertyValue::Hrefs(vec![default_calendar?.href()]))
         }
         // The inbox is always empty, because invitations are added directly to the
         // calendar.
@@ -403,6 +435,7 @@ fn object_property<'a>(
 ) -> Option<PropertyValue<'a>> {
     match name {
         dav::RESOURCE_TYPE => Some(PropertyValue::Empty),
+        dav::SUPPORTED_REPORT_SET => Some(PropertyValue::Reports(object_reports(view.home_kind()))),
         dav::GET_ETAG => Some(etag(view, object).into()),
         dav::GET_CONTENT_TYPE => Some(content_type(object.row.facts.kind).into()),
         dav::GET_CONTENT_LENGTH if view.access.is_none() => Some(object.size.to_string().into()),

@@ -7,16 +7,18 @@ use posthouse_store::{Object, ObjectSelector, Request, Response as StoreResponse
 
 use super::{
     DavContext, DavRequest,
-    address_list::{self, GlobalAddressList, is_address_list},
+    address_list::{self, GlobalAddressList},
     error::DavError,
     multistatus,
     properties::DavResource,
+    resource::{LoadedResource, default_calendar},
     response_builder::{ResponseBuilder, check_response_size},
     view::CollectionView,
     viewer::Viewer,
 };
 use crate::codec::{
-    DavPath, Depth, Home, HomeKind, Multistatus, Propfind, RequestedProperties, name::dav,
+    DavPath, Depth, FailedCondition, Home, HomeKind, Multistatus, Propfind, RequestedProperties,
+    name::dav,
 };
 
 impl DavContext {
@@ -40,7 +42,11 @@ impl DavContext {
         let DavRequest { mut viewer, path, original_uri, headers, body, .. } = request;
         let requested = self.parse_body(&body, Propfind::parse).await?;
         self.load_quota(&mut viewer, &requested).await?;
-        // `Depth: infinity` is treated as depth 1. Such a request usually targets a single folder.
+        // Only a home has more than one level below it, and listing all of it costs too much.
+        if headers.depth == Some(Depth::Infinity) && matches!(path, DavPath::Home(_)) {
+            return Err(FailedCondition::Named(dav::PROPFIND_FINITE_DEPTH).into());
+        }
+        // A missing `Depth` means 1, because clients that omit it expect a list of collections.
         let with_members = !matches!(headers.depth, Some(Depth::Zero));
         let mut response = Multistatus::new(headers.minimal);
         let mut add = |path: &DavPath, resource: &DavResource<'_>| {
@@ -48,48 +54,20 @@ impl DavContext {
                 original_uri.as_ref().map_or_else(|| path.to_string(), |uri| uri.path().to_owned());
             response.add_properties(&href, &self.property_results(&viewer, resource, &requested));
         };
-        match &path {
-            DavPath::Root => add(&path, &DavResource::Root),
-            DavPath::Principals => add(&path, &DavResource::Principals),
-            DavPath::Principal(id) => {
-                let principal = self.find_principal(&viewer, *id).ok_or(DavError::Status(404))?;
-                add(&path, &DavResource::Principal(&principal));
+        let resource = self.load_resource(&viewer, &path).await?;
+        add(&path, &resource.as_resource());
+        match resource {
+            LoadedResource::Home(home) if with_members => {
+                self.list_home(&viewer, home, &mut add).await?;
             }
-            DavPath::Home(home) => {
-                add(&path, &DavResource::Home(*home));
-                if with_members {
-                    self.list_home(&viewer, *home, &mut add).await?;
-                }
+            LoadedResource::AddressList(book) if with_members => {
+                let home = viewer.home(HomeKind::AddressBooks);
+                response = self.list_address_list(viewer, home, book, requested, response).await?;
             }
-            DavPath::Inbox(_) | DavPath::Outbox(_) => {
-                let is_inbox = matches!(path, DavPath::Inbox(_));
-                add(&path, &if is_inbox { DavResource::Inbox } else { DavResource::Outbox });
+            LoadedResource::Folder(view) if with_members => {
+                response = self.list_objects(&viewer, &view, requested, response).await?;
             }
-            DavPath::InboxItem(..) => return Err(DavError::Status(404)),
-            DavPath::Collection(home, slug) if is_address_list(*home, slug) => {
-                let book = self.address_list(&viewer.account).await?;
-                add(&path, &DavResource::AddressList(&book.token));
-                if with_members {
-                    response =
-                        self.list_address_list(viewer, *home, book, requested, response).await?;
-                }
-            }
-            DavPath::Collection(home, slug) => {
-                let view = self.find_collection(&viewer, *home, slug).await?;
-                add(&path, &DavResource::Folder(&view));
-                if with_members {
-                    response = self.list_objects(&viewer, &view, requested, response).await?;
-                }
-            }
-            DavPath::Object(home, slug, name) if is_address_list(*home, slug) => {
-                let card = self.address_list_card(&viewer, name)?;
-                add(&path, &DavResource::AddressListCard(&card));
-            }
-            DavPath::Object(home, slug, name) => {
-                let view = self.find_collection(&viewer, *home, slug).await?;
-                let object = self.fetch_object(&view, name).await?.ok_or(DavError::Status(404))?;
-                add(&path, &DavResource::Object(&view, &object));
-            }
+            _ => {}
         }
         Ok(multistatus(response.finish()))
     }
@@ -139,12 +117,13 @@ impl DavContext {
         home: Home,
         add: &mut impl FnMut(&DavPath, &DavResource<'_>),
     ) -> Result<(), DavError> {
-        for view in self.list_collections(viewer, home.kind).await? {
-            add(&DavPath::Collection(home, view.slug.clone()), &DavResource::Folder(&view));
+        let views = self.list_collections(viewer, home.kind).await?;
+        for view in &views {
+            add(&DavPath::Collection(home, view.slug.clone()), &DavResource::Folder(view));
         }
         match home.kind {
             HomeKind::Calendars => {
-                add(&DavPath::Inbox(home.owner), &DavResource::Inbox);
+                add(&DavPath::Inbox(home.owner), &DavResource::Inbox(default_calendar(&views)));
                 add(&DavPath::Outbox(home.owner), &DavResource::Outbox);
             }
             HomeKind::AddressBooks => {

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::codec::{
     DavPath, Element, Multistatus, PropertyChange, PropertyValue, Proppatch, XmlName,
-    name::{apple, cal, card, cs, dav},
+    name::{StaticName, apple, cal, card, cs, dav},
 };
 
 /// The properties that each viewer sets separately, even on another user's calendar.
@@ -23,25 +23,35 @@ const PER_USER_PROPERTIES: &[(&str, &str)] = &[
 ];
 
 /// Returns whether a property is computed by the server and cannot be set.
-pub(super) fn is_protected(name: &XmlName) -> bool {
+fn is_protected(name: &XmlName) -> bool {
     [
         dav::GET_ETAG,
         dav::GET_CONTENT_LENGTH,
+        dav::GET_CONTENT_TYPE,
         dav::GET_LAST_MODIFIED,
         dav::CREATION_DATE,
         dav::RESOURCE_TYPE,
+        dav::RESOURCE_ID,
         dav::SYNC_TOKEN,
         dav::OWNER,
         dav::ACL,
         dav::CURRENT_USER_PRINCIPAL,
         dav::CURRENT_USER_PRIVILEGE_SET,
+        dav::PRINCIPAL_COLLECTION_SET,
+        dav::SUPPORTED_PRIVILEGE_SET,
         dav::SUPPORTED_REPORT_SET,
         dav::QUOTA_USED_BYTES,
         dav::QUOTA_AVAILABLE_BYTES,
         cs::GET_CTAG,
         cal::SUPPORTED_CALENDAR_DATA,
         cal::SUPPORTED_CALENDAR_COMPONENT_SET,
+        cal::SUPPORTED_COLLATION_SET,
         cal::MAX_RESOURCE_SIZE,
+        cal::MAX_INSTANCES,
+        cal::MAX_ATTENDEES_PER_INSTANCE,
+        cal::MIN_DATE_TIME,
+        cal::MAX_DATE_TIME,
+        card::SUPPORTED_COLLATION_SET,
         card::SUPPORTED_ADDRESS_DATA,
         card::MAX_RESOURCE_SIZE,
     ]
@@ -57,7 +67,32 @@ pub(super) fn to_stored_property(element: &Element) -> (String, String) {
     }
 }
 
+/// Returns the removal of the other time zone property if `changes` set or remove only one of the
+/// two. Both describe the same setting (RFC 7809 §3.1.5), so a stale one must not remain.
+fn stale_time_zone(changes: &[PropertyChange]) -> Option<PropertyChange> {
+    let is_changed = |name: StaticName| changes.iter().any(|change| *change.name() == name);
+    let stale = match (is_changed(cal::CALENDAR_TIMEZONE), is_changed(cal::CALENDAR_TIMEZONE_ID)) {
+        (true, false) => cal::CALENDAR_TIMEZONE_ID,
+        (false, true) => cal::CALENDAR_TIMEZONE,
+        _ => return None,
+    };
+    Some(PropertyChange::Remove(stale.into()))
+}
+
 impl DavContext {
+    /// Returns the condition that setting a property would violate.
+    pub(super) fn violated_condition(&self, property: &Element) -> Option<StaticName> {
+        match property.name.parts() {
+            cal::CALENDAR_TIMEZONE if !self.is_valid_zone_definition(&property.text()) => {
+                Some(cal::VALID_CALENDAR_DATA)
+            }
+            cal::CALENDAR_TIMEZONE_ID if !self.is_valid_zone_name(&property.text()) => {
+                Some(cal::VALID_TIMEZONE)
+            }
+            _ => is_protected(&property.name).then_some(dav::CANNOT_MODIFY_PROTECTED_PROPERTY),
+        }
+    }
+
     /// Handles PROPPATCH. The changes are applied atomically.
     pub(super) async fn proppatch(&self, request: DavRequest) -> Result<Response, DavError> {
         let Proppatch(changes) = Proppatch::parse(&request.body)?;
@@ -73,30 +108,26 @@ impl DavContext {
             }
             _ => return Err(DavError::Status(403)),
         };
-        let name = |change: &PropertyChange| match change {
-            PropertyChange::Set(element) => element.name.clone(),
-            PropertyChange::Remove(name) => name.clone(),
+        let violated = |change: &PropertyChange| match change {
+            PropertyChange::Set(property) => self.violated_condition(property),
+            PropertyChange::Remove(name) => {
+                is_protected(name).then_some(dav::CANNOT_MODIFY_PROTECTED_PROPERTY)
+            }
         };
-        let names: Vec<XmlName> = changes.iter().map(name).collect();
-        let is_refused = names.iter().any(is_protected);
-        if let Some(view) = view.filter(|_| !is_refused) {
-            self.apply_property_changes(&request, &view, changes).await?;
+        let checked: Vec<_> =
+            changes.iter().map(|change| (change.name().parts(), violated(change))).collect();
+        let (href, mut response) =
+            (request.path.to_string(), Multistatus::new(request.headers.minimal));
+        if checked.iter().any(|(_, condition)| condition.is_some()) {
+            response.add_refused(&href, &checked);
+        } else {
+            let results: Vec<_> =
+                checked.iter().map(|(name, _)| (*name, Ok(PropertyValue::Empty))).collect();
+            response.add_properties(&href, &results);
+            if let Some(view) = view {
+                self.apply_property_changes(&request, &view, changes).await?;
+            }
         }
-        let mut response = Multistatus::new(request.headers.minimal);
-        let results: Vec<_> = names
-            .iter()
-            .map(|name| {
-                let outcome = match (is_refused, is_protected(name)) {
-                    (false, _) => Ok(PropertyValue::Empty),
-                    (true, true) => Err(403),
-                    // The other changes are valid, but the request is atomic, so they get 424
-                    // Failed Dependency.
-                    (true, false) => Err(424),
-                };
-                (name.parts(), outcome)
-            })
-            .collect();
-        response.add_properties(&request.path.to_string(), &results);
         Ok(multistatus(response.finish()))
     }
 
@@ -104,8 +135,9 @@ impl DavContext {
         &self,
         request: &DavRequest,
         view: &CollectionView,
-        changes: Vec<PropertyChange>,
+        mut changes: Vec<PropertyChange>,
     ) -> Result<(), DavError> {
+        changes.extend(stale_time_zone(&changes));
         let has_full_access = view.access.is_none_or(|access| access >= ShareAccess::Own);
         let viewer = |name: &XmlName| {
             let is_per_user = !has_full_access

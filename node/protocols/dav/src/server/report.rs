@@ -12,6 +12,7 @@ mod sync_collection;
 use std::sync::Arc;
 
 use axum::response::Response;
+use posthouse_store::ObjectSelector;
 
 use super::{
     DavContext, DavRequest,
@@ -42,14 +43,30 @@ impl DavContext {
                 _,
             ) => self.own_principal_report(viewer, requested, is_minimal),
             (Report::ExpandProperty(requested), path) => {
-                self.expand_property(viewer, path, requested, is_minimal)
+                self.expand_property(viewer, path, requested, is_minimal).await
             }
-            (_, DavPath::Collection(home, slug)) if is_address_list(*home, slug) => {
+            (Report::SyncCollection { .. } | Report::FreeBusyQuery(_), DavPath::Object(..)) => {
+                Err(FailedCondition::Named(dav::SUPPORTED_REPORT).into())
+            }
+            (_, DavPath::Collection(home, slug) | DavPath::Object(home, slug, _))
+                if is_address_list(*home, slug) =>
+            {
+                let card = match &request.path {
+                    DavPath::Object(_, _, name) => Some(self.address_list_card(viewer, name)?),
+                    _ => None,
+                };
                 let (book, viewer, home) =
                     (self.address_list(&viewer.account).await?, viewer.clone(), *home);
                 let is_cheap = matches!(&report, Report::SyncCollection { token: Some(token), .. } if *token == book.token);
                 let all = move |context: &Self| {
-                    context.report_address_list(&viewer, home, &book, &report, is_minimal)
+                    context.report_address_list(
+                        &viewer,
+                        home,
+                        &book,
+                        card.as_ref(),
+                        &report,
+                        is_minimal,
+                    )
                 };
                 self.compute(is_cheap, all).await
             }
@@ -69,16 +86,24 @@ impl DavContext {
             ) => self.multiget(viewer, path, requested, hrefs, is_minimal).await,
             (_, DavPath::Collection(home, slug)) => {
                 let view = self.find_collection(viewer, *home, slug).await?;
-                self.report_folder(viewer, &view, report, is_minimal).await
+                self.report_folder(viewer, &view, None, report, is_minimal).await
+            }
+            (_, DavPath::Object(home, slug, name)) => {
+                let view = self.find_collection(viewer, *home, slug).await?;
+                let object = self.fetch_object(&view, name).await?.ok_or(DavError::Status(404))?;
+                let scope = Some(ObjectSelector::Names(vec![object.row.name]));
+                self.report_folder(viewer, &view, scope, report, is_minimal).await
             }
             _ => Err(FailedCondition::Named(dav::SUPPORTED_REPORT).into()),
         }
     }
 
+    /// Runs a report on a folder. `scope` restricts a query to some of its objects.
     async fn report_folder(
         self: &Arc<Self>,
         viewer: &Viewer,
         view: &CollectionView,
+        scope: Option<ObjectSelector>,
         report: Report,
         is_minimal: bool,
     ) -> Result<Response, DavError> {
@@ -87,12 +112,12 @@ impl DavContext {
             Report::CalendarQuery { requested, filter, zone }
                 if view.home_kind() == HomeKind::Calendars =>
             {
-                self.calendar_query(view, builder(requested), filter, zone).await?
+                self.calendar_query(view, scope, builder(requested), filter, zone).await?
             }
             Report::AddressbookQuery { requested, filter, limit }
                 if view.home_kind() == HomeKind::AddressBooks =>
             {
-                self.addressbook_query(view, builder(requested), filter, limit).await?
+                self.addressbook_query(view, scope, builder(requested), filter, limit).await?
             }
             Report::SyncCollection { requested, token, limit, .. } => {
                 self.sync_collection(view, builder(requested), token.as_deref(), limit).await?

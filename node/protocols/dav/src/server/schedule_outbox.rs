@@ -11,8 +11,10 @@ use posthouse_calendar::{MAX_FREE_BUSY_RANGE, is_cheap_data};
 use posthouse_directory::{AccountId, AccountKind};
 use posthouse_groupware::{Calendar, email_address, filter::TimeRange, free_busy};
 
-use super::{DavContext, DavRequest, error::DavError, mounts::MAX_CONCURRENT_MAILBOXES};
-use crate::codec::{FailedCondition, name::cal, parse_utc_time, schedule_response};
+use super::{
+    DavContext, DavRequest, error::DavError, mounts::MAX_CONCURRENT_MAILBOXES, viewer::Viewer,
+};
+use crate::codec::{DavPath, FailedCondition, name::cal, parse_utc_time, schedule_response};
 
 /// The maximum number of attendees in one free/busy request.
 const MAX_RECIPIENTS: usize = 200;
@@ -25,7 +27,10 @@ const SERVICE_UNAVAILABLE: &str = "5.1;Service unavailable";
 struct FreeBusyRequest {
     span: TimeRange,
     uid: String,
+    /// The email address of the ORGANIZER, which is empty if it has none.
     organizer: String,
+    /// The ORGANIZER value as written.
+    organizer_uri: Option<String>,
     /// Each ATTENDEE value as written, with its email address.
     attendees: Vec<(String, String)>,
 }
@@ -43,12 +48,31 @@ impl FreeBusyRequest {
             span: TimeRange { from, to: to.min(from.saturating_add(MAX_FREE_BUSY_RANGE)) },
             uid: component.text("UID").unwrap_or_default().chars().take(255).collect(),
             organizer: component.property("ORGANIZER").and_then(email_address).unwrap_or_default(),
+            organizer_uri: component.text("ORGANIZER").map(|uri| uri.trim().to_owned()),
             attendees: attendees.collect(),
         })
     }
 }
 
 impl DavContext {
+    /// Returns whether the organizer is the viewer, or a user whose delegate the viewer is
+    /// (RFC 6638 §5.2.2). A request without an organizer counts as the viewer's own.
+    fn is_valid_organizer(&self, viewer: &Viewer, query: &FreeBusyRequest) -> bool {
+        let Some(uri) = &query.organizer_uri else { return true };
+        let id = match DavPath::parse(uri) {
+            Ok(DavPath::Principal(id)) => Some(id),
+            _ => uri.strip_prefix("urn:uuid:").and_then(|id| id.parse().ok()),
+        };
+        let (user, address) = (viewer.account.id, &query.organizer);
+        match id.map(AccountId) {
+            Some(id) => id == user || self.directory.acts_for(user, id),
+            None => {
+                let own = self.directory.own_addresses_among(user, [address.clone()].into_iter());
+                own.contains(address) || self.directory.sends_for(user, address).is_some()
+            }
+        }
+    }
+
     /// Handles a VFREEBUSY request. Local users and resources get their busy time, and all other
     /// attendees are reported as invalid.
     pub(super) async fn free_busy_request(
@@ -59,6 +83,9 @@ impl DavContext {
         let query =
             self.compute(is_cheap_data(&body), move |_| Ok(FreeBusyRequest::parse(&body))).await?;
         let query = query.ok_or(FailedCondition::Named(cal::VALID_SCHEDULING_MESSAGE))?;
+        if !self.is_valid_organizer(&request.viewer, &query) {
+            return Err(FailedCondition::Named(cal::VALID_ORGANIZER).into());
+        }
         let span = query.span;
         let resolve = |(_, address): &(String, String)| {
             let found = self.directory.address_owner(address)?;

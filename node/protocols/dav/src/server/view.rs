@@ -100,6 +100,17 @@ fn is_default_folder(kind: HomeKind, slug: &str) -> bool {
 }
 
 impl DavContext {
+    /// Returns the viewer's own calendars and address books.
+    pub(super) async fn own_collections(
+        &self,
+        viewer: &Viewer,
+    ) -> Result<Vec<CollectionView>, DavError> {
+        let own = viewer.mailbox();
+        let folders = self.stores.object_folders(own, Some(own)).await??;
+        let view = |folder| CollectionView::for_owner(viewer.account.id, folder, &folders);
+        Ok(folders.iter().map(view).collect())
+    }
+
     /// Returns all collections of one kind that the viewer sees. The viewer's own come first,
     /// because macOS uses the first address book.
     pub(super) async fn list_collections(
@@ -107,21 +118,27 @@ impl DavContext {
         viewer: &Viewer,
         kind: HomeKind,
     ) -> Result<Vec<CollectionView>, DavError> {
-        let own = viewer.mailbox();
-        let folders = self.stores.object_folders(own, Some(own)).await??;
-        let wanted = folders.iter().filter(|folder| home_kind(folder.purpose) == kind);
-        let mut views: Vec<CollectionView> = wanted
-            .map(|folder| CollectionView::for_owner(viewer.account.id, folder, &folders))
-            .collect();
+        let mut views = self.own_collections(viewer).await?;
+        views.retain(|view| view.home_kind() == kind);
         views.sort_by_key(|view| {
-            (
-                !is_default_folder(kind, &view.slug),
-                view.folder.purpose != FolderUse::Calendar,
-                view.folder.id,
-            )
+            (!view.is_default, view.folder.purpose != FolderUse::Calendar, view.folder.id)
         });
         views.extend(self.mounts(viewer).await.into_iter().filter(|view| view.home_kind() == kind));
         Ok(views)
+    }
+
+    /// Resolves the collection into which a request writes. If it is missing, the status is 409
+    /// Conflict (RFC 4918 §9.7.1, §9.8.5).
+    pub(super) async fn find_destination(
+        &self,
+        viewer: &Viewer,
+        home: Home,
+        slug: &str,
+    ) -> Result<CollectionView, DavError> {
+        match self.find_collection(viewer, home, slug).await {
+            Err(DavError::Status(404)) => Err(DavError::Status(409)),
+            outcome => outcome,
+        }
     }
 
     /// Resolves a collection by its path. A folder to which the viewer has no access is reported as

@@ -87,6 +87,7 @@ async fn access_rights_are_enforced_for_every_method_and_path() {
                 }
                 ("POST", true) => Some(ShareAccess::Own),
                 ("GET" | "HEAD" | "PROPFIND" | "COPY", false) => Some(ShareAccess::Read),
+                ("REPORT", false) if body.contains("calendar-query") => Some(ShareAccess::Read),
                 ("PUT" | "MOVE" | "DELETE", false) => Some(ShareAccess::Write),
                 _ => None,
             };

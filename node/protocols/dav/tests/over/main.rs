@@ -3,7 +3,11 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod attacks;
+mod encodings;
 mod exported_files;
+mod preconditions;
+mod properties;
+mod reports;
 mod scheduling;
 mod sharing;
 mod support;

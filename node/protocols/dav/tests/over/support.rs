@@ -255,6 +255,16 @@ impl TestClient {
         headers: &[(&str, &str)],
         body: &str,
     ) -> TestResponse {
+        self.send_bytes(method, path, headers, body.as_bytes()).await
+    }
+
+    pub async fn send_bytes(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: &[u8],
+    ) -> TestResponse {
         let mut request = HttpRequest::builder().method(method).uri(path);
         for (name, value) in headers {
             request = request.header(*name, *value);

@@ -22,11 +22,13 @@ use crate::{
 };
 
 impl DavContext {
+    /// Runs a report on the address list. `scope` restricts a query to one card.
     pub(super) fn report_address_list(
         &self,
         viewer: &Viewer,
         home: Home,
         book: &GlobalAddressList,
+        scope: Option<&DirectoryCard>,
         report: &Report,
         is_minimal: bool,
     ) -> Result<Response, DavError> {
@@ -56,8 +58,17 @@ impl DavContext {
                     Card::parse(one.text.as_bytes()).is_ok_and(|card| card_matches(&card, filter))
                 };
                 let max_results = limit.map_or(usize::MAX, |limit| limit as usize);
-                let mut found = book.cards.iter().filter(is_match).take(max_results);
-                found.try_for_each(|one| add("", Some(one), requested))?;
+                let cards = scope.map_or(book.cards.as_slice(), std::slice::from_ref);
+                let mut found = cards.iter().filter(is_match);
+                found
+                    .by_ref()
+                    .take(max_results)
+                    .try_for_each(|one| add("", Some(one), requested))?;
+                if found.next().is_some() {
+                    let href = DavPath::Collection(home, address_list::SLUG.to_owned()).to_string();
+                    let more = FailedCondition::Named(dav::NUMBER_OF_MATCHES_WITHIN_LIMITS);
+                    response.add_status(&href, 507, Some(&more));
+                }
             }
             Report::AddressbookMultiget { requested, hrefs } => {
                 for href in hrefs {

@@ -19,12 +19,13 @@ impl DavContext {
     pub(super) async fn addressbook_query(
         self: &Arc<Self>,
         view: &CollectionView,
+        scope: Option<ObjectSelector>,
         builder: ResponseBuilder,
         filter: CardFilter,
         limit: Option<u32>,
     ) -> Result<Multistatus, DavError> {
         let max_results = limit.map_or(usize::MAX, |limit| limit as usize);
-        let (all, state) = ((ObjectSelector::All, true), (builder, filter, 0));
+        let (all, state) = ((scope.unwrap_or(ObjectSelector::All), true), (builder, filter, 0));
         let found = self.fold_objects(view, all, state, move |context, state, object| {
             let (builder, filter, count) = state;
             let text = object.content.as_deref().unwrap_or_default();

@@ -6,7 +6,7 @@ use posthouse_groupware::{Calendar, candidate_range, filter::ComponentFilter, ma
 use posthouse_store::ObjectSelector;
 
 use crate::{
-    codec::{Multistatus, QueryTimeZone},
+    codec::{FailedCondition, Multistatus, QueryTimeZone, name::cal},
     server::{
         DavContext, error::DavError, response_builder::ResponseBuilder, view::CollectionView,
     },
@@ -16,18 +16,28 @@ impl DavContext {
     pub(super) async fn calendar_query(
         self: &Arc<Self>,
         view: &CollectionView,
+        scope: Option<ObjectSelector>,
         mut builder: ResponseBuilder,
         filter: ComponentFilter,
         zone: Option<QueryTimeZone>,
     ) -> Result<Multistatus, DavError> {
-        if let Some(QueryTimeZone::Definition(zone) | QueryTimeZone::Id(zone)) = zone {
-            builder.zones = builder.zones.with_default(&zone).unwrap_or(builder.zones);
+        match zone {
+            Some(QueryTimeZone::Definition(zone)) if !self.is_valid_zone_definition(&zone) => {
+                return Err(FailedCondition::Named(cal::VALID_CALENDAR_DATA).into());
+            }
+            Some(QueryTimeZone::Id(zone)) if !self.is_valid_zone_name(&zone) => {
+                return Err(FailedCondition::Named(cal::VALID_TIMEZONE).into());
+            }
+            Some(QueryTimeZone::Definition(zone) | QueryTimeZone::Id(zone)) => {
+                builder.zones = builder.zones.with_default(&zone).unwrap_or(builder.zones);
+            }
+            None => {}
         }
         let span = candidate_range(&filter);
-        let which = match (span.from, span.to) {
+        let which = scope.unwrap_or(match (span.from, span.to) {
             (i64::MIN, i64::MAX) => ObjectSelector::All,
             (from, to) => ObjectSelector::TimeRange { from, to },
-        };
+        });
         let found =
             self.fold_objects(view, (which, true), (builder, filter), |context, state, object| {
                 let (builder, filter) = state;

@@ -1,69 +1,86 @@
 //! The `expand-property` report (RFC 3253 §3.8).
 
+use std::{collections::HashMap, sync::Arc};
+
 use axum::response::Response;
 
 use crate::{
-    codec::{DavPath, ExpandedProperty, Multistatus, PropertyValue, Propfind},
-    server::{
-        DavContext, error::DavError, multistatus, principals::Principal, properties::DavResource,
-        viewer::Viewer,
-    },
+    codec::{DavPath, ExpandedProperty, Multistatus, PropertyResult, PropertyValue},
+    server::{DavContext, error::DavError, multistatus, resource::LoadedResource, viewer::Viewer},
 };
 
+/// The resources that a report refers to, by href. Missing resources have no entry.
+type Resources = HashMap<String, LoadedResource>;
+
 impl DavContext {
-    /// Handles `expand-property`. Only one level is expanded, which is what clients request.
-    pub(super) fn expand_property(
-        &self,
+    /// Handles `expand-property`. No property refers to more than one existing resource, so the
+    /// limit on the properties of the request also limits the number of resources.
+    pub(super) async fn expand_property(
+        self: &Arc<Self>,
         viewer: &Viewer,
         path: &DavPath,
         requested: &[ExpandedProperty],
         is_minimal: bool,
     ) -> Result<Response, DavError> {
-        let principal = match path {
-            DavPath::Principal(id) => {
-                self.find_principal(viewer, *id).ok_or(DavError::Status(404))?
-            }
-            _ => self.find_principal(viewer, viewer.id()).ok_or(DavError::Status(404))?,
-        };
-        let names = Propfind::Properties(requested.iter().map(|one| one.name.clone()).collect());
-        let mut results =
-            self.property_results(viewer, &DavResource::Principal(&principal), &names);
-        let inner: Vec<Propfind> = requested
-            .iter()
-            .map(|one| {
-                Propfind::Properties(one.nested.iter().map(|one| one.name.clone()).collect())
-            })
-            .collect();
-        // The referenced principals must outlive the results that borrow from them.
-        let named: Vec<Vec<(String, Principal)>> = results
-            .iter()
-            .map(|(_, value)| {
-                let Ok(PropertyValue::Hrefs(hrefs)) = value else { return Vec::new() };
-                let followed = hrefs.iter().filter_map(|href| match DavPath::parse(href) {
-                    Ok(DavPath::Principal(id)) => {
-                        Some((href.clone(), self.find_principal(viewer, id)?))
-                    }
-                    _ => None,
-                });
-                followed.collect()
-            })
-            .collect();
-        for (((_, value), (one, inner)), named) in
-            results.iter_mut().zip(requested.iter().zip(&inner)).zip(&named)
-        {
-            if one.nested.is_empty() || !matches!(value, Ok(PropertyValue::Hrefs(_))) {
-                continue;
-            }
-            let followed = named.iter().map(|(href, principal)| {
-                (
-                    href.clone(),
-                    self.property_results(viewer, &DavResource::Principal(principal), inner),
-                )
-            });
-            *value = Ok(PropertyValue::Resources(followed.collect()));
-        }
+        let href = path.to_string();
+        let resources = self.load_referenced(viewer, &href, requested).await?;
+        let results =
+            self.expanded(viewer, &resources, &href, requested).ok_or(DavError::Status(404))?;
         let mut response = Multistatus::new(is_minimal);
-        response.add_properties(&path.to_string(), &results);
+        response.add_properties(&href, &results);
         Ok(multistatus(response.finish()))
+    }
+
+    /// Loads the resource at `href` and all resources that the requested properties refer to.
+    async fn load_referenced(
+        self: &Arc<Self>,
+        viewer: &Viewer,
+        href: &str,
+        requested: &[ExpandedProperty],
+    ) -> Result<Resources, DavError> {
+        let (mut resources, mut pending) = (Resources::new(), vec![(href.to_owned(), requested)]);
+        while let Some((href, requested)) = pending.pop() {
+            let Ok(path) = DavPath::parse(&href) else { continue };
+            let loaded = match resources.remove(&href) {
+                Some(loaded) => loaded,
+                None => match self.load_resource(viewer, &path).await {
+                    Err(DavError::Status(404)) => continue,
+                    outcome => outcome?,
+                },
+            };
+            for ExpandedProperty { name, nested } in requested {
+                let value = self.property_value(viewer, &loaded.as_resource(), name.parts());
+                if let (Some(PropertyValue::Hrefs(hrefs)), false) = (value, nested.is_empty()) {
+                    pending.extend(hrefs.into_iter().map(|href| (href, nested.as_slice())));
+                }
+            }
+            resources.insert(href, loaded);
+        }
+        Ok(resources)
+    }
+
+    /// Returns the expanded properties of a resource, or `None` if it does not exist.
+    fn expanded<'a>(
+        &self,
+        viewer: &Viewer,
+        resources: &'a Resources,
+        href: &str,
+        requested: &'a [ExpandedProperty],
+    ) -> Option<Vec<PropertyResult<'a>>> {
+        let resource = resources.get(href)?.as_resource();
+        let results = requested.iter().map(|ExpandedProperty { name, nested }| {
+            let value = match self.property_value(viewer, &resource, name.parts()) {
+                Some(PropertyValue::Hrefs(hrefs)) if !nested.is_empty() => {
+                    let responses = hrefs.into_iter().map(|href| {
+                        let results = self.expanded(viewer, resources, &href, nested);
+                        (href, results)
+                    });
+                    Some(PropertyValue::Resources(responses.collect()))
+                }
+                value => value,
+            };
+            (name.parts(), value.ok_or(404))
+        });
+        Some(results.collect())
     }
 }
