@@ -103,9 +103,11 @@ fn reply_override(
     let has_member_reply = replies.iter().any(|(address, line)| {
         !is_void && is_added_member(*line, &replies) && !series_replies.contains_key(address)
     });
+    // An attendee who has deleted the instance learns only from an override that it has moved.
+    let has_void_refusal = is_void && replies.values().any(|line| partstat(*line) == "DECLINED");
     // If the series needs new replies too, a void reply for the instance is no exception.
     if (is_void && old.is_moved(master))
-        || !(has_member_reply || series_replies.iter().any(differs))
+        || !(has_member_reply || has_void_refusal || series_replies.iter().any(differs))
     {
         return None;
     }
