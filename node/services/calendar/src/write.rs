@@ -324,7 +324,9 @@ impl CalendarService {
             return Ok(Vec::new());
         }
         let (view, text) = (view.clone(), object.content.clone().unwrap_or_default());
-        let (uid, previous_stamp) = (object.row.facts.ident.clone(), Some(modified(object)));
+        let uid = object.row.facts.ident.clone();
+        let removed = self.state.removals.find(view.owner, &uid);
+        let previous_stamp = Some(modified(object)).max(removed.map(|one| one.stamp));
         let write = move |service: &Self| {
             let Ok(calendar) = Calendar::parse(&text) else { return Ok(Vec::new()) };
             let zones = service.time_zones(&view);
@@ -333,11 +335,10 @@ impl CalendarService {
             let owner =
                 itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
             let messages = itip::on_remove(&calendar, owner, send_reply)?;
-            if !messages.is_empty() {
-                let stamp = itip::next_stamp(Some(&calendar), owner);
-                let removal = Removal { stamp, sequence: itip::cancel_sequence(&calendar) };
-                service.state.removals.record(view.owner, uid, removal, now);
-            }
+            // Even a removal without messages takes away the record of the replies sent so far.
+            let stamp = itip::next_stamp(Some(&calendar), owner);
+            let removal = Removal { stamp, sequence: itip::cancel_sequence(&calendar) };
+            service.state.removals.record(view.owner, uid, removal, now);
             Ok(service.build_emails(&view, messages, &zones))
         };
         self.compute(are_cheap([object]), write).await
