@@ -149,6 +149,14 @@ async fn the_time_zone_that_was_set_last_applies() {
 }
 
 #[tokio::test]
+async fn default_calendar_exists_if_the_first_request_creates_another() {
+    let site = TestServer::new().await;
+    let anna = &site.anna;
+    assert_eq!(anna.send("MKCALENDAR", &anna.path("team/"), &[], "").await.status, 201);
+    assert_eq!(anna.put(&anna.path("calendar/a.ics"), &event("a", "SUMMARY:a")).await.status, 201);
+}
+
+#[tokio::test]
 async fn default_calendar_url_follows_a_deletion() {
     let site = TestServer::new().await;
     let anna = &site.anna;
