@@ -227,11 +227,14 @@ test("the invitation of a stranger comes into the calendar only when it is answe
   const message = ["From: Dora <dora@stranger.invalid>", "To: bob@example.test", "Subject: Our offer", "MIME-Version: 1.0", "Content-Type: text/calendar; method=REQUEST", "",
     "BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:test", "METHOD:REQUEST", "BEGIN:VEVENT", "UID:offer", "DTSTAMP:20250101T000000Z", "DTSTART:20990105T150000Z", "DTEND:20990105T160000Z",
     `SUMMARY:Offer ${HOSTILE}`, "ORGANIZER:mailto:dora@stranger.invalid", "ATTENDEE;RSVP=TRUE:mailto:bob@example.test", "END:VEVENT", "END:VCALENDAR", ""];
-  const uploaded = await context.request.post(`${URL}/jmap/upload/me`, { data: message.join("\r\n"), headers: { "X-Posthouse-Request": "1", "Content-Type": "message/rfc822" } });
-  const inbox = (await bob.folders("Mailbox")).find(({ role }) => role === "inbox");
-  await bob.jmap("Email/import", { emails: { offer: { blobId: (await uploaded.json()).blobId, mailboxIds: { [inbox.id]: true } } } });
-  await bob.go("/");
-  await page.getByRole("main").getByText("Our offer").first().click();
+  const receive = async (data, subject) => {
+    const uploaded = await context.request.post(`${URL}/jmap/upload/me`, { data, headers: { "X-Posthouse-Request": "1", "Content-Type": "message/rfc822" } });
+    const inbox = (await bob.folders("Mailbox")).find(({ role }) => role === "inbox");
+    await bob.jmap("Email/import", { emails: { offer: { blobId: (await uploaded.json()).blobId, mailboxIds: { [inbox.id]: true } } } });
+    await bob.go("/");
+    await page.getByRole("main").getByText(subject).first().click();
+  };
+  await receive(message.join("\r\n"), "Our offer");
   const invitation = page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(`Offer ${HOSTILE}`).waitFor();
   await invitation.getByText("No conflicts.").waitFor();
@@ -240,6 +243,16 @@ test("the invitation of a stranger comes into the calendar only when it is answe
   await invitation.getByRole("button", { name: "Accept", pressed: true }).waitFor();
   const [{ participants }] = await stored(bob, "Offer");
   assert.equal(Object.values(participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "accepted");
+
+  const moved = message.join("\r\n").replace("Our offer", "Another day").replaceAll("20990105", "20990107").replace("UID:offer", "UID:offer\r\nSEQUENCE:2");
+  await receive(moved, "Another day");
+  await invitation.getByText("After the update:").waitFor();
+  assert.equal((await stored(bob, "Offer"))[0].start, "2099-01-05T15:00:00");
+  await button("Apply the update").click();
+  await invitation.getByText("After the update:").waitFor({ state: "detached" });
+  const [updated] = await stored(bob, "Offer");
+  assert.deepEqual([updated.start, updated.sequence], ["2099-01-07T15:00:00", 2]);
+  assert.equal(Object.values(updated.participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "needs-action");
 });
 
 test("a calendar is shared: busy times, then reading, then writing, on the colleague's clock", async () => {

@@ -198,6 +198,15 @@ pub(super) fn write(
     write_jsprops(part, MAPPED_PROPERTIES, (old, new))
 }
 
+/// Takes over the `sequence` of `record` if it is higher. An attendee's client sets it when it
+/// stores a version that it has received from the organizer.
+pub(super) fn raise_sequence(part: &mut IcalCst<'_>, record: &Value) {
+    let allowed = Component(part).integer("SEQUENCE").saturating_add(1)..=i64::from(i32::MAX);
+    if let Some(sequence) = record["sequence"].as_i64().filter(|one| allowed.contains(one)) {
+        part.set_property("SEQUENCE", &sequence.to_string());
+    }
+}
+
 /// Joins the location names, because a component has only one LOCATION property.
 fn join_locations(all: &Value) -> ValueResult<String> {
     let names = entries(all)?.into_iter().map(|(_, location)| text(&location["name"]));

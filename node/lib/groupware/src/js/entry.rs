@@ -213,6 +213,7 @@ impl<'c> CalendarEntry<'c> {
             return Ok(calendar.to_bytes());
         };
         component::write(part, (&old, record), zones, now)?;
+        component::raise_sequence(part, record);
         let differs = |name: &str| old[name] != record[name];
         let rule = &record["recurrenceRule"];
         // UNTIL must have the same value type as DTSTART, so a rule with UNTIL is also rewritten
@@ -251,6 +252,7 @@ impl<'c> CalendarEntry<'c> {
             None => self.new_override(entry_instance.instance.component, key),
         };
         self.write_instance(&mut part, record, now)?;
+        component::raise_sequence(&mut part, record);
         set_or_remove(&mut part, "LAST-MODIFIED", &format_utc(now));
         match own.and_then(|at| component_at(&mut calendar.tree, at)) {
             Some(slot) => *slot = part.into_static(),

@@ -202,3 +202,16 @@ export async function answer(event: CalendarEvent, guest: string, status: Answer
   await changing(EVENT, () => update(EVENT, event.accountId, id, { [`participants/${guest}/participationStatus`]: status }, TELL));
   done(t("Response sent."));
 }
+
+/** The properties that define when an event takes place. A change to one of them voids the user's response. */
+const TIMING = ["start", "duration", "timeZone", "showWithoutTime", "recurrenceRule"] as const;
+
+/** Stores the version `sent`, which the server has not applied. The user's reminders and other settings are kept. */
+export async function applyUpdate(event: CalendarEvent, sent: CalendarEvent, guest: string) {
+  const names = [...TIMING, "sequence", "title", "description", "status", "locations", "virtualLocations"] as const;
+  const changes = difference({ ...event }, Object.fromEntries(names.map((name) => [name, sent[name] ?? null])));
+  if (TIMING.some((name) => name in changes)) changes[`participants/${guest}/participationStatus`] = "needs-action";
+  if (sent.recurrenceOverrides) changes.recurrenceOverrides = sent.recurrenceOverrides;
+  await changing(EVENT, () => update(EVENT, event.accountId, event.id, changes));
+  done(t("Event updated."));
+}

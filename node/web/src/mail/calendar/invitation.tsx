@@ -10,7 +10,7 @@ import { changing, create, findAll, FRESH, useFresh } from "../groupware/records
 import { call } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
 import { timeZone } from "../preferences";
-import { answer, removeEvent, seriesOf } from "./changes";
+import { answer, applyUpdate, removeEvent, seriesOf } from "./changes";
 import { type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identitiesOf } from "./events";
 import { Answers, Fact, Guests, WhenAndWhere } from "./facts";
 import { knownZone, localOf, timesIn } from "./time";
@@ -89,12 +89,14 @@ export default function Invitation(props: Props) {
     : method === "reply" ? undefined
     : !stored.data && event.recurrenceId ? t("This event belongs to a series that is not in your calendar. Respond to the invitation to the series, or contact the organiser.")
     : age < 0 ? t("The event has changed since this message was sent. The current version is shown.")
-    : age > 0 ? t("This message contains an update that was not applied to your calendar. Ask the organiser.") : undefined;
+    : age > 0 ? t("This message contains an update that was not applied to your calendar. Apply it only if you trust the sender.") : undefined;
+  const update = isOpen && method === "request" && age > 0 && guest && isReadable(sent.data!, zone) ? sent.data : null;
   return (
     <section className="cal-invitation" aria-label={t("Invitation")}>
       <Text fw={600} dir="auto" className="gw-text">{event.title || t("(no title)")}</Text>
       {remark && <Text size="sm" fw={500} c="var(--mantine-color-error)">{remark}</Text>}
       <WhenAndWhere event={event} zone={zone} />
+      {update && <><Text size="sm" fw={500}>{t("After the update:")}</Text><WhenAndWhere event={update} zone={zone} /></>}
       {method === "reply" && <Guests event={event} />}
       {conflicts && !isCancelled && (
         <Fact icon="calendar">
@@ -109,6 +111,7 @@ export default function Invitation(props: Props) {
       <Failure error={action.error ?? stored.error} />
       <Group gap="xs">
         {isOpen && guest && <Answers status={stored.data ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}
+        {update && <Button size="xs" onClick={() => action.run(() => applyUpdate(event, update, guest!))}>{t("Apply the update")}</Button>}
         {isOpen && identities && !guest && !stored.data && <Button size="xs" onClick={() => action.run(add)}>{t("Add to the calendar")}</Button>}
         {stored.data && (isCancelled || method === "cancel") && guest && (
           <Button size="xs" variant="default" onClick={() => action.run(() => removeEvent(stored.data!, "one"))}>{t("Remove from the calendar")}</Button>
