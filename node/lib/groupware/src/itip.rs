@@ -1,6 +1,7 @@
 //! iTIP scheduling (RFC 5546, RFC 6638): generates the messages that a change to an event requires,
 //! and applies incoming messages.
 
+mod add;
 mod address;
 mod attendee;
 mod cancel;

@@ -5,6 +5,7 @@ use ical::tree::cst::IcalItem;
 
 use super::{
     CalendarOwner,
+    add::apply_add,
     cancel::apply_cancel,
     meeting::{Meeting, MeetingItem},
     object::{
@@ -117,13 +118,14 @@ fn apply(
         // An organizer who invites a mailing list can receive their own invitation, which must not
         // change their calendar.
         "REQUEST" if owner.has_address(meeting.organizer.as_ref()) => Err(IgnoreReason::Unchanged),
-        "CANCEL" | "REPLY" if known.is_none() => Err(IgnoreReason::UnknownEvent),
-        "REQUEST" | "CANCEL" if !is_authorized => Err(IgnoreReason::NotTheOrganizer),
+        "ADD" | "CANCEL" | "REPLY" if known.is_none() => Err(IgnoreReason::UnknownEvent),
+        "REQUEST" | "ADD" | "CANCEL" if !is_authorized => Err(IgnoreReason::NotTheOrganizer),
         "REQUEST" => {
             let agent = is_agent.then(|| sender.clone());
             let agent = agent.or_else(|| state::sender(known?.calendar));
             apply_request(&meeting, known, agent.as_deref(), owner)
         }
+        "ADD" => apply_add(&meeting, known, owner),
         "CANCEL" => apply_cancel(&meeting, known, owner),
         "REPLY" => apply_reply(&meeting, known, &sender, owner),
         _ => Err(IgnoreReason::DisplayOnly),
@@ -237,7 +239,7 @@ fn is_duplicate(message: &Meeting<'_>, stored: &Meeting<'_>) -> bool {
 }
 
 /// Applies a REQUEST. `agent` is the address that may update the event in the organizer's place.
-fn apply_request(
+pub(super) fn apply_request(
     message: &Meeting<'_>,
     stored: Option<&Meeting<'_>>,
     agent: Option<&str>,

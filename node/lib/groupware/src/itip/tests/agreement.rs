@@ -158,6 +158,24 @@ fn a_deleted_instance_stays_declined_and_follows_the_series() {
 }
 
 #[test]
+fn only_the_organizer_adds_an_instance_and_it_needs_a_reply() {
+    let mut all = Calendars::accepted();
+    let part = event("DTSTART:20260520T140000Z\r\nSEQUENCE:1", &[BEN, CARA]);
+    let add = object(&[part.replace("20260401", "20260502").replace("Team", "Extra")]);
+    let add = add.replace("VERSION:2.0", "VERSION:2.0\r\nMETHOD:ADD");
+    let mut expected = all.view(BEN, BEN);
+    all.deliver(CARA, BEN, &add);
+    assert_eq!(all.view(BEN, BEN), expected);
+
+    expected.push("20T14 Extra N".into());
+    for _ in 0..2 {
+        all.deliver(ANNA, BEN, &add);
+        assert_eq!(all.view(BEN, BEN), expected);
+    }
+    assert_eq!(all.text(BEN).matches("RDATE:20260520T140000Z").count(), 1);
+}
+
+#[test]
 fn a_stale_organizer_copy_keeps_the_reply_for_one_instance() {
     let mut all = Calendars::accepted();
     let stale = all.text(ANNA);

@@ -42,8 +42,8 @@ pub(crate) struct Invitation {
     pub(super) is_reply: bool,
     /// The message is a REQUEST with at most one attendee, so no other attendee's copy is affected.
     pub(super) invites_one: bool,
-    /// The method is REQUEST, REPLY or CANCEL, as opposed to an attached file that contains an
-    /// event.
+    /// The method is REQUEST, ADD, REPLY or CANCEL, as opposed to an attached file that contains
+    /// an event.
     pub(super) is_scheduling: bool,
     pub(super) is_private: bool,
     pub(super) is_internal: bool,
@@ -102,7 +102,7 @@ impl Invitation {
             organizer: itip::organizer(&calendar),
             is_reply: is_method("REPLY"),
             invites_one: is_method("REQUEST") && itip::attendees(&calendar).len() < 2,
-            is_scheduling: is_method("REQUEST") || is_method("REPLY") || is_method("CANCEL"),
+            is_scheduling: ["REQUEST", "ADD", "REPLY", "CANCEL"].into_iter().any(is_method),
             is_private: sharing::is_private(&calendar),
             sender: named("Sender"),
             is_internal: by_user && !is_resent,

@@ -90,6 +90,10 @@ impl ItipProcessor {
         others: Option<&[Object]>,
     ) -> Result<BookingStep, String> {
         let incoming = request.invitation.event()?;
+        // Only a REQUEST is checked for conflicts, so an ADD could book the room twice.
+        if incoming.root().has_value("METHOD", "ADD") {
+            return Err(IgnoreReason::DisplayOnly.to_string());
+        }
         let sender = request
             .invitation
             .effective_sender(&self.directory)
