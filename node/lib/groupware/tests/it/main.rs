@@ -1,0 +1,4 @@
+//! Tests the crate through its public interface.
+
+mod files;
+mod series;
