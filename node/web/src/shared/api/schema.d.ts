@@ -3092,8 +3092,8 @@ export interface paths {
         put?: never;
         /**
          * Imports a file of up to 50 MB and 20,000 entries into one of the caller's calendars (`.ics`) or
-         *     address books (`.vcf`). An entry with the same UID is replaced only by a newer version. No
-         *     invitations are sent.
+         *     address books (`.vcf` or `.csv`). An entry with the same UID is replaced only by a newer
+         *     version. No invitations are sent.
          */
         post: operations["import_own_calendar"];
         delete?: never;
@@ -4547,8 +4547,8 @@ export interface paths {
         put?: never;
         /**
          * Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book
-         *     (`.vcf`). An entry with the same UID is replaced only by a newer version. No invitations are
-         *     sent.
+         *     (`.vcf` or `.csv`). An entry with the same UID is replaced only by a newer version. No
+         *     invitations are sent.
          */
         post: operations["import_user_calendar"];
         delete?: never;
@@ -6080,6 +6080,11 @@ export interface components {
             refused: number;
             /** @description The number of existing entries that were left unchanged. */
             same: number;
+            /**
+             * @description The columns, rows and versions that were skipped, and the values that could not be read or
+             *     were guessed. After 100 warnings, a last one counts the rest.
+             */
+            warnings: components["schemas"]["NotImported"][];
         };
         /** @description A new calendar or address book. */
         CalendarInput: {
