@@ -1,5 +1,6 @@
 //! Tests for what Sieve scripts see at delivery, and for actions that cannot be carried out.
 
+use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, Change};
 use posthouse_filter::rules::StoredScript;
 use uuid::Uuid;
 
@@ -32,6 +33,25 @@ async fn envelope_recipient_is_the_address_of_the_rcpt_command() {
     assert_eq!(site.folder("anna", "INBOX/Shop").await.len(), 2);
     let inbox = site.inbox("anna").await;
     assert!(matches!(&*inbox, [one] if one.contains("Subject: two")), "{inbox:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_to_an_alias_has_that_envelope_and_gets_a_vacation_reply() {
+    let site = TestServer::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, WELL_BEHAVED).await;
+    let kind = AccountKind::Alias(AliasInfo { targets: vec!["anna".into()] });
+    let anna = site.directory.account(AccountId(site.mailbox("anna").0)).unwrap();
+    let (id, name) = (AccountId(Uuid::from_u128(1)), "orders".into());
+    let alias = Account { id, name, kind, addresses: Vec::new(), ..Account::clone(&anna) };
+    site.change(Change::PutAccount(Box::new(alias))).await;
+    let script = r#"require ["envelope", "fileinto", "mailbox", "vacation"];
+        vacation "On holiday";
+        if envelope :localpart :is "to" "orders" { fileinto :create "Orders"; }"#;
+    set_script(&site, anna.id.0, script).await;
+    deliver(&site, "orders@example.test", "one").await;
+    assert_eq!(site.folder("anna", "Orders").await.len(), 1);
+    assert!(matches!(&*hop.wait(1).await, [reply] if reply.contains("On holiday")));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
