@@ -340,7 +340,8 @@ settings! {
     SMTP_TRUSTED_NETWORKS = "smtp.trusted_networks", SettingType::Networks { max: 4096 }, "\"\"", since 7;
     /// Action for mail that fails DMARC when the sender's domain requests rejection or quarantine:
     /// `domain` follows the domain's policy, `junk` at most delivers the message to the Junk
-    /// folder, and `nothing` only counts the failure.
+    /// folder, and `nothing` only counts the failure. Bounces and signed mailing list messages are
+    /// never rejected for this reason.
     FILTER_DMARC_POLICY = "filter.policy" alias "filter.dmarc", SettingType::Choice { of: &["domain", "junk", "nothing"] }, "\"domain\"", since 9;
     /// Spam score at or above which external mail is delivered to the Junk folder. 0 disables this
     /// action.
