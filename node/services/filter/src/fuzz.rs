@@ -98,7 +98,7 @@ pub const SCANNER_RESPONSES: &[&[u8]] = &[
     b"ICAP/1.0 200 OK\r\nX-Infection-Found: Type=0; Threat=Test.Ill;\r\n\r\n",
     b"\0\0\0\x0dO\0\0\0\x06\0\0\0\0\0\0\x02\x6f\0\0\0\x01p\0\0\0\x01c\0\0\0\x08y550 no\0",
     b"SPAMD/1.1 0 EX_OK\r\nSpam: True ; 7.5 / 5.0\r\n\r\nA,B\r\n",
-    b"HTTP/1.1 200 OK\r\n\r\n{\"score\":7.5,\"required_score\":15,\"symbols\":{\"A\":{\"score\":7.5}}}",
+    b"HTTP/1.1 200 OK\r\n\r\n{\"action\":\"add header\",\"score\":7.5,\"required_score\":15,\"symbols\":{\"A\":{\"score\":7.5}}}",
 ];
 
 /// Compiles a Sieve script. A script that can be saved must also compile at delivery.
@@ -111,7 +111,8 @@ pub fn sieve_script(text: &str) {
 /// Returns the number of protocols in which it is a valid response.
 pub fn scanner_response(data: &[u8]) -> usize {
     let (client, message) = ([192, 0, 2, 1].into(), b"A: b\r\n\r\nc");
-    let request = ScanRequest { client, helo: "x", sender: "", recipients: &[], message };
+    let request =
+        ScanRequest { client, client_name: None, helo: "x", sender: "", recipients: &[], message };
     let scanners =
         ScannerAddress::parse_list("clamd://x, icap://x/y, milter://x, rspamd://x, spamd://x");
     let is_parsed = |scanner: &ScannerAddress| {

@@ -8,6 +8,8 @@ mod address;
 mod clamav;
 mod icap;
 mod milter;
+#[cfg(test)]
+mod response_tests;
 mod spam_filter;
 #[cfg(test)]
 mod tests;
@@ -35,6 +37,8 @@ const MAX_ATTEMPTS: u32 = 3;
 pub struct ScanRequest<'a> {
     /// The client's IP address.
     pub client: IpAddr,
+    /// The client's forward-confirmed PTR name, if it has been looked up and exists.
+    pub client_name: Option<&'a str>,
     /// The client's HELO name.
     pub helo: &'a str,
     /// The envelope sender, which is empty for the null sender.

@@ -450,13 +450,21 @@ async fn block_lists_apply_per_domain_and_match_network_groups() {
     assert!(send(&site, TO, &mail("Subject: 333\r\n\r\nx\r\n")).await.starts_with("550"));
 }
 
+/// Returns the folder with clamd and the modules of c-icap.
+pub(crate) fn mail_checks_folder() -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tools/need-mail-checks");
+    let found = Command::new(script).output().unwrap();
+    assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
+    String::from_utf8(found.stdout).unwrap().trim().to_owned()
+}
+
 /// A ClamAV daemon with one test signature. It is killed on drop.
-struct Clamd(Child);
+pub(crate) struct Clamd(Child);
 
 impl Clamd {
-    const TEST_VIRUS: &str = "the virus of these tests";
+    pub(crate) const TEST_VIRUS: &str = "the virus of these tests";
 
-    async fn start(socket: &std::path::Path) -> Self {
+    pub(crate) async fn start(socket: &std::path::Path) -> Self {
         let folder = socket.parent().unwrap();
         let hex: String = Self::TEST_VIRUS.bytes().map(|byte| format!("{byte:02x}")).collect();
         std::fs::create_dir_all(folder).unwrap();
@@ -466,11 +474,7 @@ impl Clamd {
             "Foreground yes\nDatabaseDirectory {at}\nTemporaryDirectory {at}\nLocalSocket {socket_at}\n"
         );
         std::fs::write(folder.join("clamd.conf"), settings).unwrap();
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tools/need-mail-checks");
-        let found = Command::new(script).output().unwrap();
-        assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
-        let programs = String::from_utf8(found.stdout).unwrap();
-        let mut command = Command::new(format!("{}/clamd", programs.trim()));
+        let mut command = Command::new(format!("{}/clamd", mail_checks_folder()));
         command.arg("-c").arg(folder.join("clamd.conf")).stdout(Stdio::null());
         let mut clamd = Self(command.spawn().unwrap());
         while tokio::net::UnixStream::connect(socket).await.is_err() {
@@ -562,9 +566,11 @@ async fn spamd_score_counts_and_unscanned_outbound_mail_is_marked() {
     site.set(key::FILTER_EXTERNAL_SCORER, &format!("\"spamd://{spamd}\"")).await;
     let message = mail("Subject: x\r\n\r\nthe end\r\n");
     assert!(send(&site, TO, &message).await.starts_with("250"));
-    let request =
-        format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}\r\n\r\n{message}", message.len());
-    assert_eq!(requests.recv().await, Some(request));
+    let request = requests.recv().await.unwrap();
+    let (head, scanned) = request.split_once("\r\n\r\n").unwrap();
+    assert_eq!(head, format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}", scanned.len()));
+    let trace = "Return-Path: <a@good.test>\r\nReceived: from mx.good.test (unknown [192.0.2.1])";
+    assert!(scanned.starts_with(trace) && scanned.ends_with(&message), "{scanned}");
     assert!(site.folder("anna", "Junk").await[0].contains("your-filter 9.0"));
 
     let (clamd, _) = mock_daemon(&[0; 4], "stream: Heuristics.Encrypted.Zip FOUND\0").await;

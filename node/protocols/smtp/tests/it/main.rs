@@ -16,6 +16,7 @@ mod queue;
 mod receiving;
 mod relay_hosts;
 mod restrictions;
+mod scanners;
 mod send_as;
 mod sieve;
 mod sieve_actions;

@@ -1,52 +1,68 @@
 //! ICAP RESPMOD (RFC 3507). The message is submitted as the body of a synthetic HTTP response.
 
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf};
 
 use super::{ScanResult, ScannerAddress, address::ScannerStream};
 
 /// Maximum size of a response header, in bytes.
 const MAX_HEADER_SIZE: u64 = 64 << 10;
+/// The names of the antivirus service of c-icap. By default it returns objects above
+/// `MaxObjectSize` unscanned, and its response does not differ from that for a clean object.
+const C_ICAP_SERVICES: [&str; 2] = ["virus_scan", "srv_clamav"];
+/// The arguments that make this service scan the whole object before it responds.
+const C_ICAP_ARGUMENTS: &str = "?allow204=on&sizelimit=off&mode=simple";
+/// The response fields in which servers report a threat.
+const THREAT_FIELDS: [&str; 4] =
+    ["x-infection-found", "x-virus-id", "x-virus-name", "x-violations-found"];
+
+type ResponseReader = BufReader<ReadHalf<Box<dyn ScannerStream>>>;
 
 pub(super) async fn scan(
     scanner: &ScannerAddress,
-    mut stream: Box<dyn ScannerStream>,
+    stream: Box<dyn ScannerStream>,
     message: &[u8],
 ) -> Result<ScanResult, String> {
     let (host, service) = (&scanner.address, &scanner.service);
+    let arguments = if C_ICAP_SERVICES.contains(&service.as_str()) { C_ICAP_ARGUMENTS } else { "" };
     let request = format!("GET /message HTTP/1.1\r\nHost: {host}\r\n\r\n");
     let response = format!(
         "HTTP/1.1 200 OK\r\nContent-Type: message/rfc822\r\nContent-Length: {}\r\n\r\n",
         message.len()
     );
     let header = format!(
-        "RESPMOD icap://{host}/{service} ICAP/1.0\r\nHost: {host}\r\nAllow: 204\r\nConnection: close\r\n\
+        "RESPMOD icap://{host}/{service}{arguments} ICAP/1.0\r\nHost: {host}\r\nAllow: 204\r\nConnection: close\r\n\
          Encapsulated: req-hdr=0, res-hdr={}, res-body={}\r\n\r\n{request}{response}{:x}\r\n",
         request.len(),
         request.len() + response.len(),
         message.len().max(1),
     );
     let body = if message.is_empty() { b"\n".as_slice() } else { message };
-    let sent: std::io::Result<()> = async {
-        stream.write_all(header.as_bytes()).await?;
-        stream.write_all(body).await?;
-        stream.write_all(b"\r\n0\r\n\r\n").await?;
-        stream.flush().await
+    let (reader, mut writer) = tokio::io::split(stream);
+    let send = async {
+        writer.write_all(header.as_bytes()).await?;
+        writer.write_all(body).await?;
+        writer.write_all(b"\r\n0\r\n\r\n").await?;
+        writer.flush().await
+    };
+    // A server may return the body while it is still receiving it, and then stops reading until
+    // the client reads. It may also respond and disconnect early, which causes a write error.
+    let mut reader = BufReader::new(reader);
+    let mut response = std::pin::pin!(read_response(&mut reader, body));
+    tokio::select! {
+        biased;
+        sent = send => {
+            response.await.map_err(|error| sent.err().map_or(error, |sent| sent.to_string()))
+        }
+        result = &mut response => result,
     }
-    .await;
-    let result = read_response(&mut BufReader::new(stream), body).await;
-    result.map_err(|error| sent.err().map_or(error, |sent| sent.to_string()))
 }
 
-async fn read_response(
-    stream: &mut BufReader<Box<dyn ScannerStream>>,
-    sent: &[u8],
-) -> Result<ScanResult, String> {
+async fn read_response(stream: &mut ResponseReader, sent: &[u8]) -> Result<ScanResult, String> {
     let ResponseHeader { status, fields } = read_header(stream).await?;
-    let field = |names: &[&str]| {
-        let named = |(name, _): &&(String, String)| names.contains(&name.as_str());
-        fields.iter().find(named).map(|(_, value)| value.clone())
+    let field = |wanted: &str| {
+        fields.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.clone())
     };
-    let found = field(&["x-infection-found", "x-virus-id", "x-violations-found"]);
+    let found = THREAT_FIELDS.into_iter().find_map(field);
     match (status, found) {
         (204, _) => return Ok(ScanResult::Clean),
         (200 | 201, Some(found)) => {
@@ -59,12 +75,12 @@ async fn read_response(
         (status, _) => return Err(format!("ICAP status {status}")),
     }
     // Some servers always return the message, which is clean if it is unchanged.
-    let parts = field(&["encapsulated"]).unwrap_or_default();
+    let parts = field("encapsulated").unwrap_or_default();
     if parts.contains("req-hdr") {
         read_header(stream).await?;
     }
     let status = read_header(stream).await?.status;
-    let same = status == 200 && body_matches(stream, sent).await?;
+    let same = status == 200 && !parts.contains("null-body") && body_matches(stream, sent).await?;
     Ok(if same {
         ScanResult::Clean
     } else {
@@ -79,9 +95,7 @@ struct ResponseHeader {
     fields: Vec<(String, String)>,
 }
 
-async fn read_header(
-    stream: &mut BufReader<Box<dyn ScannerStream>>,
-) -> Result<ResponseHeader, String> {
+async fn read_header(stream: &mut ResponseReader) -> Result<ResponseHeader, String> {
     let mut left = stream.take(MAX_HEADER_SIZE);
     let (mut status, mut fields) = (None, Vec::new());
     loop {
@@ -106,10 +120,7 @@ async fn read_header(
 }
 
 /// Reads a chunked body and returns whether it equals `sent`.
-async fn body_matches(
-    stream: &mut BufReader<Box<dyn ScannerStream>>,
-    sent: &[u8],
-) -> Result<bool, String> {
+async fn body_matches(stream: &mut ResponseReader, sent: &[u8]) -> Result<bool, String> {
     let io_error = |error: std::io::Error| error.to_string();
     let mut rest = sent;
     loop {

@@ -4,17 +4,19 @@
 
 use std::net::IpAddr;
 
-use posthouse_mime::Header;
+use posthouse_mime::{Field, Header};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{ScanRequest, ScanResult, address::ScannerStream};
 
 const VERSION: u32 = 6;
-/// The actions that a milter may request. Added and changed header fields are ignored, and
-/// quarantine counts as a detection.
-const ACTIONS: u32 = 0x31;
+/// The actions that a milter may request. All are offered, because libmilter disconnects if the
+/// milter needs one that is missing.
+const ACTIONS: u32 = 0x1ff;
 /// The protocol flags with which a milter may skip steps or omit their replies.
 const PROTOCOL_FLAGS: u32 = 0x1f_ffff;
+/// The protocol flag with which a milter asks for the space after the colon of a header field.
+const HEADER_LEADING_SPACE: u32 = 0x10_0000;
 /// Maximum size of a body chunk, in bytes.
 const MAX_BODY_CHUNK: usize = 65_535;
 /// Maximum size of a response, in bytes.
@@ -135,10 +137,7 @@ async fn send_message(
     steps.extend(recipients.map(|to| (&RCPT, format!("<{to}>\0").into_bytes())));
     steps.push((&DATA, Vec::new()));
     let header = Header::parse(item.message);
-    for field in header.fields() {
-        let value = header.text(&field);
-        steps.push((&HEADER, format!("{}\0{}\0", field.name, value.trim()).into_bytes()));
-    }
+    steps.extend(header.fields().map(|field| (&HEADER, header_packet(&field, session.steps))));
     steps.push((&END_OF_HEADER, Vec::new()));
     for (step, data) in steps {
         if let Some(result) = session.send_step(step, &data).await? {
@@ -146,20 +145,55 @@ async fn send_message(
         }
     }
     let body = item.message.get(header.bytes().len()..).unwrap_or_default();
-    for chunk in body.strip_prefix(b"\r\n").unwrap_or(body).chunks(MAX_BODY_CHUNK) {
+    for chunk in body.chunks(MAX_BODY_CHUNK) {
         if let Some(result) = session.send_step(&BODY, chunk).await? {
             return result;
         }
     }
     session.send(b'E', &[]).await?;
-    loop {
+    read_final_result(session, body).await
+}
+
+/// Encodes a header field as Postfix does: undecoded, and with LF between folded lines. Any other
+/// change would break the DKIM signatures that the milter verifies.
+fn header_packet(field: &Field<'_>, flags: u32) -> Vec<u8> {
+    let value = match flags & HEADER_LEADING_SPACE {
+        0 => field.value.strip_prefix(b" ").unwrap_or(field.value),
+        _ => field.value,
+    };
+    let mut packet = [field.name.as_bytes(), &[0]].concat();
+    packet.extend(value.iter().filter(|byte| !matches!(**byte, b'\r' | 0)));
+    packet.pop_if(|byte| *byte == b'\n');
+    packet.push(0);
+    packet
+}
+
+/// Reads the responses to the end of the message. Modifications are not applied, so a message that
+/// the milter accepts only with a different body or without a recipient counts as infected.
+async fn read_final_result(session: &mut MilterSession, body: &[u8]) -> Result<ScanResult, String> {
+    // This is the part of `body` that the replacement body has not yet repeated.
+    let mut unmatched: Option<&[u8]> = None;
+    let mut is_modified = false;
+    let result = loop {
         match session.read_response().await? {
-            (b'c', _) => return Ok(ScanResult::Clean),
-            (item, data) => {
-                if let Some(result) = final_result(item, &data) {
-                    return result;
+            (b'c', _) => break ScanResult::Clean,
+            (b'-', _) => is_modified = true,
+            (b'b', chunk) => {
+                unmatched = unmatched.unwrap_or(body).strip_prefix(chunk.as_slice());
+                is_modified |= unmatched.is_none();
+            }
+            (code, data) => {
+                if let Some(result) = final_result(code, &data) {
+                    break result?;
                 }
             }
         }
-    }
+    };
+    is_modified |= unmatched.is_some_and(|rest| !rest.is_empty());
+    Ok(match result {
+        ScanResult::Clean if is_modified => {
+            ScanResult::Infected("message modified by the milter".to_owned())
+        }
+        result => result,
+    })
 }

@@ -9,7 +9,7 @@ use tokio::{
 };
 
 use super::{ScanRequest, ScannerAddress, ScannerProtocol, ScannerStream};
-use crate::spam_score::Points;
+use crate::spam_score::{JUNK_THRESHOLD, Points};
 
 /// Maximum size of a response, in bytes.
 const MAX_RESPONSE: u64 = 1 << 20;
@@ -19,21 +19,28 @@ const MAX_RULES: usize = 5;
 /// The result of an external spam filter.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExternalScore {
-    /// The score, scaled so that the filter's spam threshold corresponds to
-    /// [`crate::spam_score::JUNK_THRESHOLD`].
+    /// The scaled score. It reaches [`JUNK_THRESHOLD`] if and only if the filter classifies the
+    /// message as spam.
     pub points: Points,
     /// The names of the rules that contributed most.
     pub rules: Vec<String>,
 }
 
 impl ExternalScore {
-    fn scaled(points: f64, threshold: f64, mut rules: Vec<(String, f64)>) -> Self {
-        let share = if threshold > 0.0 { points / threshold } else { 0.0 };
+    /// Scales `score` so that `threshold` corresponds to [`JUNK_THRESHOLD`]. If the score
+    /// contradicts the filter's verdict, as it can after an allow or block list match, the verdict
+    /// wins.
+    fn scaled(is_spam: bool, score: f64, threshold: f64, mut rules: Vec<(String, f64)>) -> Self {
+        let share = if threshold > 0.0 { score / threshold } else { 0.0 };
+        let points = (share * f64::from(JUNK_THRESHOLD)).clamp(-1_000.0, 1_000.0).round() as Points;
+        let points = match is_spam {
+            true => points.max(JUNK_THRESHOLD),
+            false if share > 1.0 => 0,
+            false => points.min(JUNK_THRESHOLD - 1),
+        };
         rules.sort_by(|a, b| b.1.total_cmp(&a.1));
         let top_rules = rules.into_iter().filter(|(_, points)| *points > 0.0).take(MAX_RULES);
-        let points =
-            (share * f64::from(crate::spam_score::JUNK_THRESHOLD)).clamp(-1_000.0, 1_000.0);
-        Self { points: points.round() as Points, rules: top_rules.map(|(name, _)| name).collect() }
+        Self { points, rules: top_rules.map(|(name, _)| name).collect() }
     }
 }
 

@@ -12,13 +12,20 @@ use super::*;
 
 const MESSAGE: &[u8] = b"From: a@x.test\r\nSubject: x\r\n\r\ntext\r\n";
 
-fn scan_request() -> ScanRequest<'static> {
+pub(super) fn scan_request() -> ScanRequest<'static> {
     let client = [192, 0, 2, 1].into();
-    ScanRequest { client, helo: "mx.x.test", sender: "a@x.test", recipients: &[], message: MESSAGE }
+    ScanRequest {
+        client,
+        client_name: None,
+        helo: "mx.x.test",
+        sender: "a@x.test",
+        recipients: &[],
+        message: MESSAGE,
+    }
 }
 
 /// Starts a server that reads from each connection up to `end`, sends `response` and disconnects.
-async fn mock_server(end: &'static [u8], response: &'static [u8]) -> SocketAddr {
+pub(super) async fn mock_server(end: &'static [u8], response: &'static [u8]) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -37,11 +44,11 @@ async fn mock_server(end: &'static [u8], response: &'static [u8]) -> SocketAddr 
     address
 }
 
-fn deadline() -> Instant {
+pub(super) fn deadline() -> Instant {
     Instant::now() + Duration::from_secs(5)
 }
 
-async fn scan_with(url: &str) -> ScanResult {
+pub(super) async fn scan_with(url: &str) -> ScanResult {
     let addresses = ScannerAddress::parse_list(url).unwrap();
     Scanners::default()
         .scan(&addresses, &scan_request(), Some(Duration::from_secs(60)), deadline())

@@ -209,22 +209,27 @@ impl<N: SpfResolver> SpfEvaluator<'_, N> {
         Ok(name)
     }
 
-    /// Returns the client's forward-confirmed PTR names. A name whose lookup fails is not
-    /// confirmed.
+    /// Returns the client's forward-confirmed PTR names, which are looked up only once.
     async fn validated_names(&mut self) -> Vec<String> {
         if let Some(validated_names) = &self.validated_names {
             return validated_names.clone();
         }
-        let mut validated_names = Vec::new();
-        let all = self.resolver.lookup_ptr(self.client).await.unwrap_or_default();
-        for name in all.into_iter().take(MAX_HOSTS) {
-            let addresses = self.resolver.lookup_addresses(&name, self.client.is_ipv6()).await;
-            if addresses.is_ok_and(|addresses| addresses.contains(&self.client)) {
-                validated_names.push(name.trim_end_matches('.').to_owned());
-            }
-        }
+        let validated_names = confirmed_names(self.resolver, self.client).await;
         self.validated_names.insert(validated_names).clone()
     }
+}
+
+/// Returns the client's forward-confirmed PTR names. A name whose lookup fails is not confirmed.
+pub(super) async fn confirmed_names<N: SpfResolver>(resolver: &N, client: IpAddr) -> Vec<String> {
+    let mut names = Vec::new();
+    let all = resolver.lookup_ptr(client).await.unwrap_or_default();
+    for name in all.into_iter().take(MAX_HOSTS) {
+        let addresses = resolver.lookup_addresses(&name, client.is_ipv6()).await;
+        if addresses.is_ok_and(|addresses| addresses.contains(&client)) {
+            names.push(name.trim_end_matches('.').to_owned());
+        }
+    }
+    names
 }
 
 /// Returns whether the name can have an SPF record: it must have several labels, none of them empty

@@ -4,6 +4,7 @@
 //! only for its attachments and for viruses.
 
 mod attachment_policy;
+mod external_filter;
 mod inbound;
 pub(crate) mod received;
 mod reject;
@@ -36,6 +37,7 @@ use crate::{
     message::log_id,
     transaction::{AuthenticatedUser, Peer, Transaction},
 };
+use external_filter::ExternalFilter;
 use inbound::{DomainPolicy, InboundCheck};
 use reject::rejection;
 
@@ -71,11 +73,23 @@ impl ScannerConfig {
         if self.addresses.is_empty() {
             return ScanResult::Clean;
         }
+        // Scanners infer the file type from the first bytes, which the sender must not control.
+        // ClamAV, for example, skips a message that begins like an audio file.
+        let return_path = format!("Return-Path: <{}>\r\n", request.sender);
+        let message = prepend_fields(&return_path, request.message);
+        let request = ScanRequest { message: &message, ..*request };
         filter
             .scanners
-            .scan(&self.addresses, request, self.max_outage, Instant::now() + SCAN_TIMEOUT)
+            .scan(&self.addresses, &request, self.max_outage, Instant::now() + SCAN_TIMEOUT)
             .await
     }
+}
+
+/// Returns a copy of the message that begins with `fields`. A leading mbox separator line is
+/// removed, as it is on delivery, because it would otherwise end the header.
+fn prepend_fields(fields: &str, message: &[u8]) -> Vec<u8> {
+    let mbox = Header::parse(message).lines().next().and_then(Result::err).map_or(0, <[u8]>::len);
+    [fields.as_bytes(), message.get(mbox..).unwrap_or_default()].concat()
 }
 
 fn not_scanned(reason: &str) -> RuleHit {
@@ -259,7 +273,12 @@ impl Mta {
             rules: ActiveMailRules::load(&self.directory, false, has)?,
             attachment_policy: self.attachment_policy(transaction),
             scanner_config: self.scanner_config(),
-            external_filter: raters.into_iter().next(),
+            external_filter: raters.into_iter().next().map(|address| ExternalFilter {
+                address,
+                host: self.host.clone(),
+                uses_tls: peer.tls.is_some(),
+                received_at: self.env.clock.now(),
+            }),
             hit_spam_trap: transaction.recipients.iter().any(|to| {
                 to.targets.is_empty() && !is_report_address(&self.directory, &to.address)
             }),

@@ -17,7 +17,7 @@ use hickory_resolver::proto::{
     rr::{
         DNSClass, Name, RData, Record, RecordSet, RecordType,
         rdata::{
-            CNAME, MX, TLSA, TXT,
+            CNAME, MX, PTR, TLSA, TXT,
             tlsa::{CertUsage, Matching, Selector},
         },
     },
@@ -114,6 +114,10 @@ impl MockDns {
     pub fn cname(&self, name: &str, other: &str) {
         let other = Name::from_ascii(format!("{other}.")).unwrap();
         self.add(name, RData::CNAME(CNAME(other)));
+    }
+
+    pub fn ptr(&self, name: &str, host: &str) {
+        self.add(name, RData::PTR(PTR(Name::from_ascii(format!("{host}.")).unwrap())));
     }
 
     pub fn text(&self, name: &str, text: &str) {

@@ -17,11 +17,14 @@ pub(super) async fn query(
 fn parse_spamd_response(response: &str) -> Option<ExternalScore> {
     let (head, body) = response.split_once("\r\n\r\n")?;
     head.lines().next()?.contains(" 0 ").then_some(())?;
-    let (_, scores) = head.lines().find_map(|line| line.strip_prefix("Spam: "))?.split_once(';')?;
+    let (verdict, scores) =
+        head.lines().find_map(|line| line.strip_prefix("Spam: "))?.split_once(';')?;
     let (points, threshold) = scores.split_once('/')?;
     let names = body.trim().split(',').map(str::trim).filter(|name| !name.is_empty());
     let rules = names.map(|name| (name.to_owned(), 1.0)).collect();
-    Some(ExternalScore::scaled(points.trim().parse().ok()?, threshold.trim().parse().ok()?, rules))
+    let (points, threshold) = (points.trim().parse().ok()?, threshold.trim().parse().ok()?);
+    let is_spam = ["true", "yes"].iter().any(|word| verdict.trim().eq_ignore_ascii_case(word));
+    Some(ExternalScore::scaled(is_spam, points, threshold, rules))
 }
 
 #[cfg(test)]

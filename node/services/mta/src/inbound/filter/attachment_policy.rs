@@ -183,8 +183,14 @@ impl Mta {
         let recipients: Vec<String> =
             transaction.recipients.iter().map(|to| to.address.to_string()).collect();
         let (client, helo) = (peer.address, peer.helo.as_str());
-        let request =
-            ScanRequest { client, helo, sender: &sender, recipients: &recipients, message };
+        let request = ScanRequest {
+            client,
+            client_name: None,
+            helo,
+            sender: &sender,
+            recipients: &recipients,
+            message,
+        };
         let (found, scanned) = tokio::join!(found, scanners.scan(&self.filter, &request));
         let input = RuleInput::new(message, client, &sender, &recipients);
         Ok(outbound_result(policy.decide(found, &rules, &input), scanned, client, user))

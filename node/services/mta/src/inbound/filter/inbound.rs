@@ -9,7 +9,7 @@ use posthouse_filter::{
     auth_results, bayes,
     bayes_training::salt,
     rules::{ActiveMailRules, RuleInput, SenderIdentity, SenderList},
-    scan::{self, ScanRequest, ScanResult, ScannerAddress},
+    scan::{ScanRequest, ScanResult},
     sender_auth::{ConnectionInfo, SenderAuth, authenticate},
     spam_score::{self, RuleHit, ScoreInputs},
     verdict::{FilterAction, FilterResults, Thresholds, Verdict},
@@ -18,11 +18,12 @@ use posthouse_mime::Header;
 use tokio::time::Instant;
 
 use super::{
-    FilterResult, FilterState, SCAN_TIMEOUT, ScannerConfig, attachment_policy, not_scanned, reject,
+    ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, not_scanned,
+    reject,
 };
 
 /// The timeout for the DNS checks.
-const DNS_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of distinct link hosts that are looked up in URI DNSBLs.
 const MAX_LINK_HOSTS: usize = 20;
 /// The name and text of the note that explains why an allow list entry had no effect.
@@ -64,7 +65,7 @@ pub(super) struct InboundCheck {
     pub(super) rules: ActiveMailRules,
     pub(super) attachment_policy: attachment_policy::AttachmentPolicy,
     pub(super) scanner_config: ScannerConfig,
-    pub(super) external_filter: Option<ScannerAddress>,
+    pub(super) external_filter: Option<ExternalFilter>,
     pub(super) hit_spam_trap: bool,
     /// All recipients are role addresses, such as postmaster, which must always be reachable.
     pub(super) only_role_recipients: bool,
@@ -83,8 +84,14 @@ impl InboundCheck {
     pub(super) async fn run(self, message: Arc<Vec<u8>>) -> FilterResult {
         let (client, helo, sender) = (self.client, self.helo.as_str(), self.sender.as_str());
         let connection = ConnectionInfo { client, helo, host: &self.host, sender };
-        let request =
-            ScanRequest { client, helo, sender, recipients: &self.recipients, message: &message };
+        let request = ScanRequest {
+            client,
+            client_name: None,
+            helo,
+            sender,
+            recipients: &self.recipients,
+            message: &message,
+        };
         let (dns_results, rated, scanned, found) = tokio::join!(
             self.run_dns_checks(&connection, &message),
             self.external_score(&request),
@@ -240,19 +247,6 @@ impl InboundCheck {
     }
 
     async fn external_score(&self, request: &ScanRequest<'_>) -> Option<RuleHit> {
-        let address = self.external_filter.as_ref()?;
-        match scan::external_score(address, request, Instant::now() + SCAN_TIMEOUT).await {
-            Ok(rated) => {
-                let text = format!(
-                    "The external spam filter matched these rules: {}.",
-                    rated.rules.join(", ")
-                );
-                Some(RuleHit::custom("your-filter", rated.points, text))
-            }
-            Err(error) => {
-                tracing::warn!(target: "warning", filter = %address, error, "the external spam filter returned no score");
-                None
-            }
-        }
+        self.external_filter.as_ref()?.score(self.dns.as_ref(), request).await
     }
 }

@@ -1,0 +1,72 @@
+//! Requests a score from the external spam filter.
+
+use hickory_resolver::TokioResolver;
+use posthouse_cluster::Timestamp;
+use posthouse_filter::{
+    scan::{self, ScanRequest, ScannerAddress},
+    sender_auth::verified_client_name,
+    spam_score::RuleHit,
+};
+use tokio::time::Instant;
+
+use super::{SCAN_TIMEOUT, inbound::DNS_TIMEOUT, prepend_fields};
+use crate::message::date_time;
+
+/// The configured spam filter, and the details of reception that it needs.
+pub(super) struct ExternalFilter {
+    pub(super) address: ScannerAddress,
+    /// The name of this host.
+    pub(super) host: String,
+    pub(super) uses_tls: bool,
+    pub(super) received_at: Timestamp,
+}
+
+impl ExternalFilter {
+    /// Returns the filter's score, or `None` if the filter does not respond.
+    pub(super) async fn score(
+        &self,
+        dns: Option<&TokioResolver>,
+        request: &ScanRequest<'_>,
+    ) -> Option<RuleHit> {
+        let start = Instant::now();
+        let client_name = match dns {
+            Some(dns) => verified_client_name(dns, request.client, start + DNS_TIMEOUT).await,
+            None => None,
+        };
+        let request = ScanRequest { client_name: client_name.as_deref(), ..*request };
+        let message = prepend_fields(&self.trace_fields(&request), request.message);
+        let request = ScanRequest { message: &message, ..request };
+        match scan::external_score(&self.address, &request, start + SCAN_TIMEOUT).await {
+            Ok(score) => {
+                let rules = score.rules.join(", ");
+                let text = format!("The external spam filter matched these rules: {rules}.");
+                Some(RuleHit::custom("your-filter", score.points, text))
+            }
+            Err(error) => {
+                tracing::warn!(target: "warning", filter = %self.address, error, "the external spam filter returned no score");
+                None
+            }
+        }
+    }
+
+    /// Returns the trace fields from which SpamAssassin learns the client and the envelope sender.
+    /// Behind a trusted relay they name the original client, which the built-in checks use too.
+    fn trace_fields(&self, request: &ScanRequest<'_>) -> String {
+        let ScanRequest { client, helo, sender, client_name, .. } = *request;
+        let (client, name) = (client.to_canonical(), client_name.unwrap_or("unknown"));
+        let tag = if client.is_ipv6() { "IPv6:" } else { "" };
+        // SpamAssassin ignores Return-Path if the message has an X-Envelope-From field from an
+        // earlier hop, but it always reads this comment.
+        let comment = match sender.is_empty() || sender.contains('"') {
+            true => String::new(),
+            false => format!(" (envelope-from <{sender}>)"),
+        };
+        let protocol = if self.uses_tls { "ESMTPS" } else { "ESMTP" };
+        format!(
+            "Return-Path: <{sender}>\r\nReceived: from {helo} ({name} [{tag}{client}]){comment}\r\n\
+             \tby {} (Posthouse) with {protocol};\r\n\t{}\r\n",
+            self.host,
+            date_time(self.received_at)
+        )
+    }
+}
