@@ -8,12 +8,14 @@ pub mod links;
 pub mod plain;
 mod rewrite;
 mod sanitiser;
+mod text;
 pub mod tokenizer;
 
 use ammonia::Url;
 
 pub use rewrite::{HtmlFeatures, HtmlRewriter, RewriteOptions};
 pub use sanitiser::HtmlSanitiser;
+pub use text::to_text;
 pub use tokenizer::escape_html;
 
 /// The origin of an image that a message body refers to.

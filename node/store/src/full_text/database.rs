@@ -15,7 +15,7 @@ use crate::{BodyHash, rows::cached};
 
 /// The version must be incremented when the tables, the extracted text or the terms change. All
 /// indexes are then rebuilt.
-const FORMAT_VERSION: i32 = 1;
+const FORMAT_VERSION: i32 = 2;
 
 const TABLES: &str = "
 CREATE TABLE documents (id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE, partial INTEGER NOT NULL);

@@ -157,7 +157,7 @@ impl FullTextQuery {
 /// Splits off the first quoted phrase or space-delimited word. Returns it, whether its last word
 /// must match whole, and the rest. An unclosed quote is treated as still being typed.
 fn split_first_phrase(text: &str) -> (&str, bool, &str) {
-    let is_quote = |c: char| matches!(c, '"' | '„' | '“' | '”' | '«' | '»');
+    let is_quote = |c: char| matches!(c, '"' | '«' | '»');
     let cut = |text, end: usize| {
         let (fragment, rest) = str::split_at(text, end);
         (fragment, true, rest.strip_prefix(|_: char| true).unwrap_or_default())

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod displayed_text;
 mod index_files;
 mod live_store;
 mod queries;

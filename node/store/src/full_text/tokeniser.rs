@@ -91,8 +91,8 @@ fn kind(c: char) -> Option<RunKind> {
 /// scripts are letters, not accents.
 fn is_accent(c: char) -> bool {
     match c {
-        // The soft hyphen, the Arabic tatweel and the zero-width joiners.
-        '\u{ad}' | '\u{640}' | '\u{200c}' | '\u{200d}' => true,
+        // The Arabic tatweel.
+        '\u{640}' => true,
         // Combining accents, Hebrew and Arabic points, and variation selectors.
         '\u{300}'..='\u{6ff}' | '\u{1ab0}'..='\u{1aff}' | '\u{1dc0}'..='\u{1dff}' => {
             is_combining_mark(c)

@@ -3,11 +3,9 @@
 
 use std::{cell::OnceCell, ops::Range};
 
-use mail_parser::decoders::{
-    base64::base64_decode, charsets::map::charset_decoder, html::html_to_text,
-};
+use mail_parser::decoders::{base64::base64_decode, charsets::map::charset_decoder};
 use memchr::memmem;
-use posthouse_mime::{Header, decode_quoted_printable, decode_words};
+use posthouse_mime::{Header, decode_quoted_printable, decode_words, html};
 
 use super::fold::fold;
 use crate::{BodyPart, MessageStructure};
@@ -162,7 +160,7 @@ fn names(part: &BodyPart) -> impl Iterator<Item = String> {
 
 fn decode_part(message: &[u8], part: &BodyPart) -> String {
     let text = part_text(message, part);
-    if part.subtype == "html" { html_to_text(&text) } else { text }
+    if part.subtype == "html" { html::to_text(&text) } else { text }
 }
 
 /// Returns the decoded text of a part, including any markup.

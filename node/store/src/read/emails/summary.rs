@@ -9,7 +9,7 @@ use crate::{
     BodyPart, Email, EmailSummary, MessageStructure,
     read::{
         base_subject,
-        fold::fold,
+        fold::fold_for_threading,
         references::{self, HASH_LEN},
         text::part_text,
     },
@@ -92,7 +92,8 @@ fn threading_keys(message: &[u8], structure: &MessageStructure) -> Vec<i64> {
     if ids.len() > 1 + MAX_REFERENCES {
         ids.drain(2..ids.len() + 1 - MAX_REFERENCES);
     }
-    let subject = fold(&decode_words(envelope.subject.as_deref().unwrap_or_default()));
+    let subject =
+        fold_for_threading(&decode_words(envelope.subject.as_deref().unwrap_or_default()));
     // Spaces are ignored, because some clients fold long subjects at different positions.
     let subject = blake3::hash(base_subject(&subject).replace(' ', "").as_bytes());
     let link = |id: &[u8]| {

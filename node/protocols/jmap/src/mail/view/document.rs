@@ -237,7 +237,7 @@ pub(crate) fn single_line_text(message: &ParsedMessage) -> String {
             [..text.floor_char_boundary(INITIAL_TEXT_LIMIT.saturating_sub(out.len()))]
             .to_owned();
         if leaf.part.subtype == "html" {
-            text = mail_parser::decoders::html::html_to_text(&text);
+            text = posthouse_mime::html::to_text(&text);
         }
         out.extend(text.split_whitespace().flat_map(|word| [word, " "]));
     }
