@@ -4,6 +4,7 @@
 mod entry;
 mod mail;
 mod precedence;
+mod username;
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -680,7 +681,7 @@ impl AccountBuilder<'_> {
         before: Option<&Account>,
     ) -> Account {
         let name = match &entry.kind {
-            MappedKind::User(user) => self.local_part(user, entry),
+            MappedKind::User(user) => self.username(user, entry, before),
             MappedKind::Group { name, .. } | MappedKind::Resource { name, .. } => {
                 sanitize_name(name)
             }
@@ -755,21 +756,6 @@ impl AccountBuilder<'_> {
             .collect()
     }
 
-    /// Chooses the account's local part: the login name if it is valid as one, otherwise the local
-    /// part of a hosted address that is not another user's login name.
-    fn local_part(&self, user: &MappedUser, entry: &MappedEntry) -> String {
-        if is_valid_local_part(&user.account_name) {
-            return user.account_name.clone();
-        }
-        let addresses = entry.addresses.iter().filter_map(|address| address.rsplit_once('@'));
-        let mut hosted = addresses.filter(|(local, domain)| {
-            self.config.mail_domains.contains(*domain)
-                && is_valid_local_part(local)
-                && !self.login_owners.belongs_to_another(local, &entry.key)
-        });
-        hosted.next().map_or_else(|| user.account_name.clone(), |(local, _)| local.to_owned())
-    }
-
     fn build_user(&self, user: &MappedUser, key: &[u8], before: Option<&Account>) -> User {
         let old = before.and_then(Account::user);
         let realm = &self.config.realm;
@@ -822,16 +808,6 @@ impl AccountBuilder<'_> {
             store: old.map_or(self.config.store, |o| o.store),
         }
     }
-}
-
-/// Returns whether `name` is a valid local part. The cluster's directory applies the same rules and
-/// makes the final decision.
-fn is_valid_local_part(name: &str) -> bool {
-    !name.is_empty()
-        && name.len() <= 64
-        && !name.starts_with('.')
-        && !name.ends_with('.')
-        && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-+'".contains(&b))
 }
 
 /// Removes from a group or contact name the characters that mark addresses and login names.

@@ -171,7 +171,9 @@ fn upn_cannot_claim_another_users_principal() {
 fn invalid_local_part_falls_back_to_an_address() {
     for (name, address, want) in [
         ("zoë", "zoe@example.test", "zoe"),
-        ("zoë", "zoe@elsewhere.test", "zoë"),
+        ("zoë", "z@elsewhere.test", "zoe"),
+        ("o'brien", "pat@example.test", "pat"),
+        ("a..b", "ab@example.test", "ab"),
         ("john smith", "john.smith@example.test", "john.smith"),
         ("john.smith", "js@example.test", "john.smith"),
     ] {
@@ -181,6 +183,34 @@ fn invalid_local_part_falls_back_to_an_address() {
         assert_eq!(plan.accounts[0].name, want);
         assert!(plan.accounts[0].user().unwrap().login_names.contains(&format!("example\\{name}")));
     }
+}
+
+#[test]
+fn username_is_derived_for_a_user_without_an_address() {
+    for (login, upn, expected) in [
+        ("søren", "søren@ad.example.test", "soren"),
+        ("jürgen", "juergen.k@corp.test", "juergen.k"),
+        ("anne  marie", "", "anne.marie"),
+        ("d'arcy-weiß", "", "darcy-weiss"),
+        ("r&d (lab)", "", "r.d.lab"),
+        ("иван", "ivan@corp.test", "ivan"),
+        // These users have no usable name: `bob` is the login name of another user.
+        ("иван2", "", "иван2"),
+        ("böb", "bob@corp.test", "böb"),
+    ] {
+        let entry = modify_user(user(1, login), |user| user.principal_name = upn.into());
+        let plan = run(&mapping(), &known(vec![user(2, "bob")]), &incremental(vec![entry]));
+        assert_eq!(plan.accounts[0].name, expected);
+    }
+}
+
+#[test]
+fn derived_username_survives_a_new_user_with_that_login_name() {
+    let mut zoe = user(1, "zoë");
+    zoe.addresses = vec!["zoe@example.test".into()];
+    let plan = run(&mapping(), &known(vec![zoe.clone()]), &full(vec![zoe, user(2, "zoe")]));
+    assert_eq!(plan.accounts[0].name, "zoe");
+    assert_eq!(plan.changed, plan.new);
 }
 
 #[test]
