@@ -362,12 +362,12 @@ impl Directory {
     }
 
     /// Finds the user named `name` in the domain `host`, regardless of which account owns the
-    /// matching address.
+    /// matching address. A login name from a source matches if it cannot be a username.
     pub fn user_by_name(&self, name: &str, host: &str) -> Option<Arc<Account>> {
         let domain = self.domain_by_name(host)?.id;
-        let name = name::local(name)?;
-        self.load_account(|index| {
-            index.user_by_name(domain, &name).and_then(|user| index.entry(user.id))
+        self.load_account(|index| match name::local(name) {
+            Some(name) => index.entry(index.user_by_name(domain, &name)?.id),
+            None => index.entry(index.user_by_source_login(domain, name)?),
         })
     }
 
@@ -421,6 +421,23 @@ impl Directory {
     /// account owns it.
     pub fn collisions(&self) -> Vec<Collision> {
         self.read(|index| index.configuration.collisions.clone())
+    }
+
+    /// Returns the current conflicts of a source's accounts, starting with those that the source
+    /// does not decide itself. Accounts that are disabled for another reason are omitted.
+    pub fn conflicts(&self, source: SourceId) -> Vec<crate::SyncConflict> {
+        self.read(|index| index.conflicts(source))
+    }
+
+    /// Returns the current conflicts of one account.
+    pub fn conflicts_of(&self, account: AccountId) -> Vec<crate::SyncConflict> {
+        self.read(|index| index.conflicts_of(account))
+    }
+
+    /// Returns the conflict that explains a failed login to a disabled account: the account's own,
+    /// or that of a new user who is waiting for the account's name.
+    pub fn login_conflict(&self, account: AccountId) -> Option<crate::SyncConflict> {
+        self.read(|index| index.login_conflict(account))
     }
 
     /// Returns the account's primary address: its first address, or `name@domain`.

@@ -1,6 +1,7 @@
 //! The in-memory index that serves all lookups. It mirrors the database and performs no validation.
 
 mod addresses;
+mod conflicts;
 mod mail_limits;
 mod names;
 mod new_account;
@@ -35,6 +36,7 @@ use crate::{
     name, settings,
 };
 use addresses::qualified_addresses;
+pub use conflicts::SyncConflict;
 use names::{AccountMap, ByName, HashedNameMap, SortKey};
 use pattern::WildcardAliases;
 use sharing::SharingIndex;
@@ -53,6 +55,7 @@ pub(crate) struct DirectoryConfig {
     pub(crate) level: u32,
     /// The cluster's random id.
     pub(crate) cluster: Option<u128>,
+    /// The collisions, sorted by account.
     pub(crate) collisions: Vec<Collision>,
 }
 
@@ -510,7 +513,23 @@ impl Index {
             }),
         };
         let by_login = || self.logins.get(name::fold(name.trim()).as_str()).first().copied();
-        self.entry(by_address.map(|account| account.id).or_else(by_login)?)
+        let by_source_login = || self.user_by_source_login(self.primary()?.id, name);
+        self.entry(by_address.map(|account| account.id).or_else(by_login).or_else(by_source_login)?)
+    }
+
+    /// Finds the mapped user of a domain whose login name in the source is `name`, if that name
+    /// cannot be a username, such as `zoë` or `anne marie`.
+    pub(crate) fn user_by_source_login(&self, domain: DomainId, name: &str) -> Option<AccountId> {
+        if name.contains('@') || name::local(name).is_some() {
+            return None;
+        }
+        let sources = self.configuration.sources.iter().filter(|source| source.domain == domain);
+        let users = sources.filter_map(|source| {
+            let login = name::fold(&format!("{}@{}", name.trim(), source.directory_domain));
+            self.view(*self.logins.get(login.as_str()).first()?)
+        });
+        // The account of a former user must not hide an enabled user of another source.
+        users.min_by_key(|user| user.state != AccountStateView::Enabled).map(|user| user.id)
     }
 
     pub(crate) fn user_by_principal(&self, principal: &str) -> Option<&AccountEntry> {

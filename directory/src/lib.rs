@@ -59,6 +59,7 @@ pub use entry::{
     GroupView, ResourceView, UserView,
 };
 pub use etrn::EtrnServer;
+pub use index::SyncConflict;
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use machine::{
     BACKUP_FILE, RestoredCluster, init_cluster_from_backup, proposed_at, read_cluster_level,

@@ -9,6 +9,7 @@ use crate::{
 
 mod bayes;
 mod cluster;
+mod conflicts;
 mod moves;
 mod names;
 mod replay;
