@@ -255,7 +255,12 @@ impl AuthState {
         origin: &LoginOrigin,
     ) -> AuthError {
         let LoginFailure { reason, name, account, explanation } = failure;
-        let explanation = *explanation;
+        let mut explanation = *explanation;
+        if let (AuthError::Disabled(_), Some(account)) = (&reason, &account)
+            && let Some(conflict) = self.directory.login_conflict(account.id)
+        {
+            explanation.add_conflict(conflict);
+        }
         let now = self.now();
         if reason.is_guess() {
             let subject = |account: &Arc<Account>| match reason {

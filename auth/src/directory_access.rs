@@ -6,7 +6,7 @@ use std::sync::Arc;
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, Document,
-    DocumentKey, DocumentSpace, Rights, Sid, SourceSpec, UnreadableDocument,
+    DocumentKey, DocumentSpace, Rights, Sid, SourceSpec, SyncConflict, UnreadableDocument,
 };
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
@@ -25,6 +25,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Returns the user with this name in a domain, even if the matching mail address belongs to
     /// another account.
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>>;
+    /// See [`Directory::login_conflict`].
+    fn login_conflict(&self, id: AccountId) -> Option<SyncConflict>;
     /// Iterates over all users without copying a large directory at once.
     fn users(&self) -> Box<dyn Iterator<Item = Account>>;
     /// Returns one spelling for all variants of a name that [`DirectoryAccess::login`] treats as
@@ -125,6 +127,10 @@ impl DirectoryAccess for Directory {
 
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
         self.user_by_name(name, host)
+    }
+
+    fn login_conflict(&self, id: AccountId) -> Option<SyncConflict> {
+        self.login_conflict(id)
     }
 
     fn canonical_name(&self, name: &str) -> String {

@@ -6,9 +6,10 @@ mod cause;
 mod ticket;
 
 use cause::FailureCause;
+use posthouse_directory::SyncConflict;
 
 use crate::{
-    AuthError, DirectoryAuthError, Service,
+    AuthError, DirectoryAuthError,
     error::escaped,
     verify::keytab::{KeytabEntry, parse::etype_name},
 };
@@ -29,6 +30,14 @@ impl Explanation {
         self.findings.push(sentence.to_owned());
         self.remedies.push(remedy.to_owned());
     }
+
+    /// Adds the sync conflict behind a disabled account. Its remedy replaces the general one,
+    /// because enabling the account would not help.
+    pub(crate) fn add_conflict(&mut self, conflict: SyncConflict) {
+        let message = conflict.message.replace(char::is_control, " ");
+        self.findings.push(format!("The directory user {message}."));
+        self.remedies = vec![conflict.remedy];
+    }
 }
 
 /// Returns all causes as a Markdown table for the guide.
@@ -44,7 +53,8 @@ pub(crate) fn causes_markdown() -> String {
 
 /// The service, host and keytab against which a ticket is compared.
 pub(crate) struct ServiceContext<'a> {
-    pub(crate) service: Service,
+    /// The accepted service names, starting with the standard one.
+    pub(crate) service_names: &'a [&'a str],
     pub(crate) host: &'a str,
     pub(crate) keytab: &'a [KeytabEntry],
 }
@@ -84,7 +94,8 @@ pub(crate) fn ticket(
             explanation.findings.push(describe_keytab(&info, service_ctx));
         }
         AuthError::WrongService(_) => {
-            let (service, host) = (service_ctx.service.kerberos_name(), service_ctx.host);
+            let service = service_ctx.service_names.first().copied().unwrap_or_default();
+            let host = service_ctx.host;
             explanation.findings.push(format!("This service is {service}/{host}."));
         }
         _ => {}
@@ -96,7 +107,7 @@ fn diagnose_wrong_service(
     info: &ticket::TicketInfo,
     service_ctx: &ServiceContext<'_>,
 ) -> FailureCause {
-    let ours = service_ctx.service.accepted_names();
+    let ours = service_ctx.service_names;
     let service = info.service.first().map_or("", String::as_str);
     if ours.iter().any(|name| name.eq_ignore_ascii_case(service)) {
         FailureCause::OtherHost

@@ -223,6 +223,10 @@ impl DirectoryAccess for MemoryDirectory {
         self.accounts.lock().iter().find(|account| has_name(account)).cloned()
     }
 
+    fn login_conflict(&self, _: AccountId) -> Option<posthouse_directory::SyncConflict> {
+        None
+    }
+
     fn canonical_name(&self, name: &str) -> String {
         name.to_lowercase()
     }

@@ -3,7 +3,7 @@
 use posthouse_cluster::Timestamp;
 
 use crate::{
-    AuthError, Service,
+    AuthError,
     explain::{self, ServiceContext},
     verify::{
         kerberos::token::{GssToken, TicketHeader},
@@ -31,7 +31,7 @@ fn ticket(ap_req: &[u8]) {
     assert!(head.principal().len() <= ap_req.len());
     let keytab = Keytab::parse(KEYTAB).map(|keytab| keytab.entries).unwrap_or_default();
     let service_ctx =
-        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &keytab };
+        ServiceContext { service_names: &["imap"], host: "mail.example.test", keytab: &keytab };
     for reason in [AuthError::NoKey(String::new()), AuthError::WrongService(head.principal())] {
         let explanation = explain::ticket(&reason, Some(ap_req), &service_ctx);
         for sentence in explanation.findings.iter().chain(&explanation.remedies) {

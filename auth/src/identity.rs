@@ -7,6 +7,7 @@ use posthouse_directory::{Account, AccountState, Rights};
 
 use crate::{
     AuthError, ClientChain, CredentialId, Mechanism, Service, TlsSessionInfo, grant::SessionGrant,
+    mechanism::SIEVE_SERVICE_NAME,
 };
 
 /// The service and connection on which a login arrives.
@@ -28,13 +29,39 @@ pub struct LoginOrigin {
     /// The certificate chain that the client presented in the handshake. It has not been validated
     /// yet.
     pub certificate: Option<ClientChain>,
+    /// Whether the connection is to the ManageSieve port.
+    pub(crate) is_managesieve: bool,
 }
 
 impl LoginOrigin {
     /// Creates the origin of a plaintext connection.
     pub fn new(service: Service, address: IpAddr) -> Self {
         let (channel_binding, exporter, certificate) = (None, None, None);
-        Self { service, address, local: None, tls: false, channel_binding, exporter, certificate }
+        Self {
+            service,
+            address,
+            local: None,
+            tls: false,
+            channel_binding,
+            exporter,
+            certificate,
+            is_managesieve: false,
+        }
+    }
+
+    /// Creates the origin of a plaintext ManageSieve connection. The access rules and app passwords
+    /// of IMAP apply to it.
+    pub fn managesieve(address: IpAddr) -> Self {
+        Self { is_managesieve: true, ..Self::new(Service::Imap, address) }
+    }
+
+    /// Returns the Kerberos service names whose tickets are accepted, starting with the standard
+    /// one. ManageSieve also accepts `imap`, for keytabs and accounts that have no `sieve` name.
+    pub(crate) fn accepted_names(&self) -> &'static [&'static str] {
+        match self.is_managesieve {
+            true => &[SIEVE_SERVICE_NAME, "imap"],
+            false => self.service.accepted_names(),
+        }
     }
 
     /// Sets the local address that the client connected to.

@@ -84,6 +84,10 @@ impl Service {
     }
 }
 
+/// The Kerberos service name of ManageSieve (RFC 5804 §2.1). In all other respects, a ManageSieve
+/// login counts as [`Service::Imap`].
+pub(crate) const SIEVE_SERVICE_NAME: &str = "sieve";
+
 /// An authentication mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Mechanism {

@@ -37,6 +37,7 @@ pub use crate::machine_account::MachineAccount;
 use crate::{
     Authenticator, Service,
     machine_account::{PASSWORD_CONTEXT, machine_accounts, password},
+    mechanism::SIEVE_SERVICE_NAME,
     verify::keytab::Keytab,
 };
 pub use findings::{CheckStatus, DoctorFinding};
@@ -49,7 +50,11 @@ pub(crate) const KEYTAB: &str = "keytab";
 /// expect.
 pub fn services() -> Vec<&'static str> {
     let all = [Service::Imap, Service::Submission, Service::Pop3, Service::Ldap, Service::Http];
-    all.into_iter().flat_map(Service::accepted_names).copied().chain(["host"]).collect()
+    all.into_iter()
+        .flat_map(Service::accepted_names)
+        .copied()
+        .chain([SIEVE_SERVICE_NAME, "host"])
+        .collect()
 }
 
 /// Returns [`services`] in the form that is stored with an account.

@@ -31,7 +31,7 @@ fn missing_key_is_explained_by_keytab_mismatch() {
         entry("imap/mail.example.test@R", 4, 17),
     ];
     let service_ctx =
-        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &keytab };
+        ServiceContext { service_names: &["imap"], host: "mail.example.test", keytab: &keytab };
     let no_key = AuthError::NoKey("no key".into());
     for (principal, kvno, etype, cause) in [
         ("imap/mail.example.test@R", 2, 18, FailureCause::OldTicket),
@@ -61,7 +61,7 @@ fn missing_key_is_explained_by_keytab_mismatch() {
 #[test]
 fn wrong_service_and_wrong_host_are_distinguished() {
     let service_ctx =
-        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &[] };
+        ServiceContext { service_names: &["imap"], host: "mail.example.test", keytab: &[] };
     for (principal, cause) in [
         ("HTTP/mail.example.test@R", FailureCause::OtherService),
         ("imap/mx.example.test@R", FailureCause::OtherHost),
@@ -144,7 +144,7 @@ fn mutated_tickets_never_panic() {
     let mut random = StdRng::seed_from_u64(7);
     let good = ap_req("imap/mail.example.test@R", 2, 18);
     let service_ctx =
-        ServiceContext { service: Service::Imap, host: "mail.example.test", keytab: &[] };
+        ServiceContext { service_names: &["imap"], host: "mail.example.test", keytab: &[] };
     let mut explained = 0;
     for _ in 0..20_000 {
         let mut bytes = good.clone();

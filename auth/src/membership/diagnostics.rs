@@ -13,13 +13,15 @@ use super::{
     findings::{CheckStatus, DoctorFinding, Findings},
     services, trust,
 };
-use crate::{Service, verify::keytab::KeytabEntry};
+use crate::{Service, mechanism::SIEVE_SERVICE_NAME, verify::keytab::KeytabEntry};
 
 /// The clock skew above which a warning is reported, in seconds.
 const SKEW_WARNING_SECS: i64 = 60;
 /// The number of days by which a machine password may exceed its maximum age before the health
 /// check warns about it.
 const PASSWORD_GRACE_DAYS: i64 = 7;
+/// The maximum number of sync conflicts that are reported for one source.
+const MAX_CONFLICTS: usize = 50;
 
 impl Membership {
     /// Checks everything that authentication depends on, and stores the problems for the admin
@@ -37,6 +39,7 @@ impl Membership {
         for spec in sources.iter().filter(|spec| spec.enabled) {
             let mut findings = Findings::new(&spec.directory_domain);
             self.check_sync(spec, &mut findings);
+            self.check_conflicts(spec, &mut findings);
             if self.machine_account(spec.id).is_none() {
                 self.check_keys(spec, &mut findings).await;
             }
@@ -167,6 +170,19 @@ impl Membership {
         } else {
             let count = self.directory.accounts_of(spec.id).len();
             findings.ok("reading", format!("{count} accounts are synchronised"));
+        }
+    }
+
+    fn check_conflicts(&self, spec: &SourceSpec, findings: &mut Findings) {
+        let conflicts = self.directory.conflicts(spec.id);
+        let omitted = conflicts.len().saturating_sub(MAX_CONFLICTS);
+        for conflict in conflicts.into_iter().take(MAX_CONFLICTS) {
+            findings.add("conflicts", CheckStatus::Warning, conflict.message, &conflict.remedy);
+        }
+        if omitted > 0 {
+            let detail = format!("{omitted} more conflicts are not shown");
+            let remedy = "List all conflicts: posthouse source list.";
+            findings.add("conflicts", CheckStatus::Warning, detail, remedy);
         }
     }
 
@@ -313,6 +329,17 @@ fn check_key_version(machine: &Machine, state: &AccountState, findings: &mut Fin
     }
 }
 
+/// Returns the severity of a missing or duplicate SPN. Accounts that older versions created lack
+/// the ManageSieve SPN, which does not affect access to mail.
+fn spn_severity(principal: &str) -> CheckStatus {
+    match principal.split_once('/') {
+        Some((service, _)) if service.eq_ignore_ascii_case(SIEVE_SERVICE_NAME) => {
+            CheckStatus::Warning
+        }
+        _ => CheckStatus::Failed,
+    }
+}
+
 fn check_spns(machine: &Machine, state: &AccountState, wanted: &[String], findings: &mut Findings) {
     let has = |name: &&String| state.principals.iter().any(|p| p.eq_ignore_ascii_case(name));
     let missing: Vec<&str> = wanted.iter().filter(|name| !has(name)).map(String::as_str).collect();
@@ -325,13 +352,14 @@ fn check_spns(machine: &Machine, state: &AccountState, wanted: &[String], findin
              controller: {}",
             commands.join("; ")
         );
-        findings.add("names", CheckStatus::Failed, detail, &remedy);
+        let verdict = missing.iter().copied().map(spn_severity).max();
+        findings.add("names", verdict.unwrap_or(CheckStatus::Failed), detail, &remedy);
     }
     for conflict in &state.conflicts {
         let detail =
             format!("{} belongs to {} ({})", conflict.principal, conflict.account, conflict.dn);
         let remedy = format!("setspn -D {} {}", conflict.principal, conflict.account);
-        findings.add("names", CheckStatus::Failed, detail, &remedy);
+        findings.add("names", spn_severity(&conflict.principal), detail, &remedy);
     }
     if missing.is_empty() && state.conflicts.is_empty() {
         findings.ok(
@@ -406,6 +434,24 @@ mod tests {
             assert_eq!(missing_principals(&nodes, &entries), missing);
         }
         assert_eq!(missing_principals(&nodes, &[]).len(), 10);
+    }
+
+    #[test]
+    fn account_without_the_managesieve_spn_gets_a_warning_with_the_command() {
+        let machine = Machine { account: "POSTHOUSE$".into(), ..Machine::default() };
+        let wanted = join::service_principals(&["m.test".to_owned()], &services());
+        for (absent, verdict) in
+            [(&["sieve/"][..], CheckStatus::Warning), (&["sieve/", "imap/"], CheckStatus::Failed)]
+        {
+            let mut principals = wanted.clone();
+            principals.retain(|name| !absent.iter().any(|prefix| name.starts_with(prefix)));
+            let state = AccountState { principals, ..AccountState::default() };
+            let mut findings = Findings::new("");
+            check_spns(&machine, &state, &wanted, &mut findings);
+            let finding = &findings.all[0];
+            assert_eq!(finding.verdict, verdict);
+            assert!(finding.remedy.contains("setspn -S sieve/m.test POSTHOUSE"), "{finding:?}");
+        }
     }
 
     #[test]

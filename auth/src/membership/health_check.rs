@@ -23,7 +23,7 @@ const MAX_PROBLEMS: usize = 20;
 /// ephemeral directory entry.
 const MAX_TEXT_LEN: usize = 700;
 /// Checks whose findings the admin console's start page already shows by other means.
-const REPORTED_ELSEWHERE: &[&str] = &["reading", "keytab"];
+const REPORTED_ELSEWHERE: &[&str] = &["reading", "conflicts", "keytab"];
 
 /// A problem found by the health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

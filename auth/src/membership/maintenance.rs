@@ -85,14 +85,20 @@ impl Membership {
             return self.rotate_locked(actor(), source, false).await.map(drop);
         }
         let (now, mut machine) = (self.now().0, member.machine);
-        machine.previous.retain(|key| key.until > now);
+        // Expired keys are removed in a separate write, so that a failure to update the SPNs cannot
+        // keep them valid.
+        if machine.previous.iter().any(|key| key.until <= now) {
+            machine.previous.retain(|key| key.until > now);
+            self.store_machine(actor(), source, &machine, Vec::new()).await?;
+        }
         let hosts = self.hosts(&machine.names);
         if hosts != machine.hosts || machine.services != service_list() {
             let previous_hosts = std::mem::replace(&mut machine.hosts, hosts);
             self.update_spns(source, &mut machine, &previous_hosts).await?;
             machine.services = service_list();
+            self.store_machine(actor(), source, &machine, Vec::new()).await?;
         }
-        self.store_machine(actor(), source, &machine, Vec::new()).await
+        Ok(())
     }
 
     /// Updates the SPNs for new hosts with the machine account's own rights. SPNs that cannot be

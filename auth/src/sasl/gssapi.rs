@@ -181,7 +181,7 @@ impl KerberosExchange {
         let keytab = &self.acceptor.keytab.entries;
         if !principal::is_local_service(
             &header,
-            self.origin.service,
+            self.origin.accepted_names(),
             &self.inner.options.host,
             keytab,
         ) {
@@ -245,7 +245,7 @@ impl KerberosExchange {
     fn record_failure(&mut self, reason: AuthError) -> AuthError {
         self.phase = KerberosPhase::Finished;
         let service_ctx = explain::ServiceContext {
-            service: self.origin.service,
+            service_names: self.origin.accepted_names(),
             host: &self.inner.options.host,
             keytab: &self.acceptor.keytab.entries,
         };

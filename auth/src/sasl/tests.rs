@@ -151,6 +151,26 @@ async fn invalid_tokens_are_rejected() {
     }
 }
 
+/// The tickets have dummy ciphertext, so one for an accepted service name fails with `no_key`.
+#[tokio::test]
+async fn sieve_tickets_are_accepted_only_by_managesieve() {
+    let (_fake, auth, _folder) = with_keytab().await;
+    let imap = origin(Service::Imap, false);
+    let managesieve = crate::LoginOrigin::managesieve(imap.address);
+    for (origin, principal, label) in [
+        (&managesieve, "sieve/mail.example.test@R", "no_key"),
+        (&managesieve, "imap/mail.example.test@R", "no_key"),
+        (&managesieve, "sieve/other.example.test@R", "wrong_service"),
+        (&managesieve, "HTTP/mail.example.test@R", "wrong_service"),
+        (&imap, "sieve/mail.example.test@R", "wrong_service"),
+    ] {
+        let token = framed_krb5(&[b"\x01\x00".as_slice(), &ap_req(principal, 2, 18)].concat());
+        let mut exchange = auth.start("GSSAPI", origin.clone()).unwrap();
+        let Step::Failed(reason) = exchange.step(&token).await else { panic!("{principal}") };
+        assert_eq!(reason.label(), label, "{principal}: {reason}");
+    }
+}
+
 /// A client that offers Kerberos without an optimistic ticket is asked for one, once.
 #[tokio::test]
 async fn spnego_selects_kerberos_when_client_prefers_ntlm() {

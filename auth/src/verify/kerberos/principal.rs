@@ -6,7 +6,7 @@ use std::sync::Arc;
 use posthouse_directory::{Account, AccountOrigin, AccountState, Sid, SourceKind, User, name};
 
 use crate::{
-    AuthError, Service,
+    AuthError,
     directory_access::DirectoryAccess,
     error::escaped,
     verify::{kerberos::token::TicketHeader, keytab::KeytabEntry},
@@ -27,12 +27,12 @@ pub(crate) struct KerberosClient {
 /// keys.
 pub(crate) fn is_local_service(
     head: &TicketHeader,
-    service: Service,
+    service_names: &[&str],
     host: &str,
     keytab: &[KeytabEntry],
 ) -> bool {
     let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
-    let for_service = |name: &str| service.accepted_names().iter().any(|n| same(n, name));
+    let for_service = |name: &str| service_names.iter().any(|n| same(n, name));
     let [name, ticket_host, ..] = head.service.as_slice() else { return false };
     let short = host.split('.').next().unwrap_or(host);
     let in_keytab = |entry: &KeytabEntry| match entry.name.as_slice() {
@@ -147,7 +147,10 @@ mod tests {
     use posthouse_directory::{AccountKind, DomainId, SourceId, SourceSpec, SourceTls, new_id};
 
     use super::*;
-    use crate::fake::{MemoryDirectory, mapped, sid, user};
+    use crate::{
+        Service,
+        fake::{MemoryDirectory, mapped, sid, user},
+    };
 
     #[test]
     fn only_tickets_for_this_service_and_host_are_accepted() {
@@ -183,7 +186,7 @@ mod tests {
                 user_to_user: false,
             };
             assert_eq!(
-                is_local_service(&head, service, "mail.example.test", &keytab),
+                is_local_service(&head, service.accepted_names(), "mail.example.test", &keytab),
                 expected,
                 "{ticket:?}"
             );

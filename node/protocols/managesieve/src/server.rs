@@ -8,7 +8,7 @@ use std::{
 
 use posthouse_auth::{
     Authenticator, Base64Driver, Base64Step, ConnectionLimiter, ConnectionPermit, Identity,
-    LoginOrigin, RegisteredConnection, SaslProfile, ServerTls, Service, SessionWatch,
+    LoginOrigin, RegisteredConnection, SaslProfile, ServerTls, SessionWatch,
 };
 use posthouse_directory::{Actor, Change, Directory, key};
 use posthouse_filter::rules::{extensions, scripts};
@@ -104,7 +104,7 @@ async fn handle_connection(
         context,
         io: Some(Box::new(stream)),
         buffer: Vec::new(),
-        origin: LoginOrigin::new(Service::Imap, address).with_local_address(local),
+        origin: LoginOrigin::managesieve(address).with_local_address(local),
         authenticated: None,
         failures: 0,
         permit,
