@@ -135,7 +135,7 @@ pub use sharing::{
 };
 pub use sources::{
     KindName, SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview,
-    SourcePreviewEntry, SourceReport, SourceView, TlsName,
+    SourcePreviewEntry, SourceReport, SourceView, SyncConflictView, TlsName,
 };
 pub use status::{ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem};
 pub use templates::{Template, TemplateView};

@@ -1,6 +1,6 @@
 //! The API types for external directories, their previews and their synchronisation.
 
-use posthouse_directory::SourceKind;
+use posthouse_directory::{SourceKind, SyncConflict};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -190,4 +190,24 @@ pub struct SourceView {
     pub problem: String,
     /// The number of accounts from this source.
     pub accounts: usize,
+    /// The current name and address conflicts of the source's accounts.
+    #[serde(default)]
+    pub conflicts: Vec<SyncConflictView>,
+}
+
+/// A name or address that the directory lists for an account, but that the account does not have.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct SyncConflictView {
+    /// The ID of the account.
+    pub account: Uuid,
+    /// What the account lacks, and why.
+    pub message: String,
+    /// How to resolve the conflict.
+    pub remedy: String,
+}
+
+impl From<SyncConflict> for SyncConflictView {
+    fn from(conflict: SyncConflict) -> Self {
+        Self { account: conflict.account.0, message: conflict.message, remedy: conflict.remedy }
+    }
 }

@@ -31,6 +31,10 @@ pub struct UserView {
     pub principals: Vec<String>,
     /// Additional login names.
     pub login_names: Vec<String>,
+    /// The name and address conflicts of a synchronised user. The field is omitted if there are
+    /// none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conflicts: Vec<crate::SyncConflictView>,
     /// Whether the user has a locally stored password.
     pub has_password: bool,
     /// Whether the user must change the password at the next sign-in.

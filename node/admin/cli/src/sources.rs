@@ -13,7 +13,7 @@ use super::{
     CliSession,
     accounts::{set_fields, verify_fields_changed},
     input_file::{read_json_file, read_toml_file},
-    output::TableColumn,
+    output::{TableColumn, sanitized},
     prompt::PasswordArguments,
 };
 
@@ -24,12 +24,13 @@ const SOURCES: &[TableColumn<SourceView>] = &[
     ("SYNCHRONISED", |source| json!(source.read)),
     ("CHANGE TRACKING", |source| json!(source.follows)),
     ("ACCOUNTS", |source| json!(source.accounts)),
+    ("CONFLICTS", |source| json!(source.conflicts.len())),
     ("PROBLEM", |source| json!(source.problem)),
 ];
 
 #[derive(Debug, Subcommand)]
 pub enum SourceCommand {
-    /// List directory connections.
+    /// List directory connections and their name and address conflicts.
     List,
     /// Add a directory connection from a TOML file that uses the field names of the API.
     #[command(after_help = "\
@@ -126,10 +127,7 @@ pub struct SourceSetArguments {
 
 pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Result<()> {
     match command {
-        SourceCommand::List => {
-            let sources = session.get_as::<Vec<SourceView>>("sources").await?;
-            session.print_rows(&sources.json, &sources.body, None, SOURCES)
-        }
+        SourceCommand::List => list_sources(session).await,
         SourceCommand::Add { file, dry_run } => {
             let body = read_toml_file(&file)?;
             if dry_run {
@@ -181,6 +179,21 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
             )
         }
     }
+}
+
+async fn list_sources(session: &CliSession) -> Result<()> {
+    let sources = session.get_as::<Vec<SourceView>>("sources").await?;
+    session.print_rows(&sources.json, &sources.body, None, SOURCES)?;
+    if session.json {
+        return Ok(());
+    }
+    for source in &sources.body {
+        for conflict in &source.conflicts {
+            say!("{}: {}", sanitized(&source.name), sanitized(&conflict.message));
+            say!("  → {}", sanitized(&conflict.remedy));
+        }
+    }
+    Ok(())
 }
 
 /// Prints the mapping of a source, or replaces it with the contents of `file`.

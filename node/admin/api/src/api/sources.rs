@@ -1,5 +1,6 @@
 //! Sources: the external directories from which accounts are mapped.
 
+mod endpoint;
 pub(super) mod options;
 
 use std::sync::Arc;
@@ -21,6 +22,8 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The maximum size of a list of PEM certificates.
 const MAX_CA_BYTES: usize = 64 * 1024;
+/// The maximum number of conflicts in the notes of a sync.
+const MAX_CONFLICT_NOTES: usize = 50;
 
 /// A source to create, update or preview.
 // This type holds a secret, so it must not implement `Debug`.
@@ -124,6 +127,7 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> SourceView {
         follows: change_tracking(spec).to_owned(),
         problem: spec.problem.clone(),
         accounts: context.directory.accounts_of(spec.id).len(),
+        conflicts: context.directory.conflicts(spec.id).into_iter().map(Into::into).collect(),
     }
 }
 
@@ -220,14 +224,19 @@ impl SourceInput {
         let missing = |text: &str| Problem::invalid("bind_password", text.to_owned());
         let before =
             before.ok_or_else(|| missing("the password of the bind account is required"))?;
-        let same_server = before.directory_domain == spec.directory_domain
-            && before.controllers == spec.controllers
-            && before.ca == spec.ca
-            && before.bind_name == spec.bind_name;
-        if !same_server {
-            return Err(missing(
-                "enter the password again, because the server or the bind account has changed",
-            ));
+        match endpoint::changed_field(before, spec) {
+            None => {}
+            Some(field) if is_joined(context, before.id) => {
+                let text = "the domain, domain controllers, CAs and bind account of a joined \
+                    Active Directory domain are set by the join";
+                let remedy = "Join again with the new values: posthouse directory join --replace.";
+                return Err(Problem::invalid(field, text).remedy(remedy));
+            }
+            Some(_) => {
+                return Err(missing(
+                    "enter the password again, because the server or the bind account has changed",
+                ));
+            }
         }
         context
             .auth
@@ -235,6 +244,12 @@ impl SourceInput {
             .and_then(|secret| String::from_utf8(secret).ok())
             .ok_or_else(|| missing("the stored password cannot be decrypted; enter it again"))
     }
+}
+
+/// Returns whether the source binds as the cluster's machine account, whose password no
+/// administrator knows.
+fn is_joined(context: &HttpContext, source: SourceId) -> bool {
+    context.directory.document(DocumentSpace::MachineAccount, source.0.as_bytes()).is_some()
 }
 
 pub(super) fn find(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
@@ -305,7 +320,7 @@ async fn remove_source(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let source = find(&context, id)?;
-    if context.directory.document(DocumentSpace::MachineAccount, source.id.0.as_bytes()).is_some() {
+    if is_joined(&context, source.id) {
         let text = "this directory connection uses the cluster's Active Directory computer account";
         return Err(Problem::new(StatusCode::CONFLICT, "joined", text.to_owned())
             .remedy("Leave the Active Directory domain first: posthouse directory leave."));
@@ -331,7 +346,17 @@ async fn sync_source(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceReport>, Problem> {
     let source = find(&context, id)?;
-    context.sources.sync(source.id).await.map(Json).map_err(sync_error)
+    let mut report = context.sources.sync(source.id).await.map_err(sync_error)?;
+    let conflicts = context.directory.conflicts(source.id);
+    let listed = conflicts.iter().take(MAX_CONFLICT_NOTES);
+    report
+        .notes
+        .extend(listed.map(|conflict| format!("{}. {}", conflict.message, conflict.remedy)));
+    if conflicts.len() > MAX_CONFLICT_NOTES {
+        let omitted = conflicts.len() - MAX_CONFLICT_NOTES;
+        report.notes.push(format!("{omitted} more conflicts are not shown"));
+    }
+    Ok(Json(report))
 }
 
 /// Confirms the removal of the accounts that have disappeared from a source, and synchronises it.

@@ -21,6 +21,8 @@ const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlar
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of queued messages at which counting stops.
 const MAX_COUNTED_QUEUE: u32 = 1000;
+/// The maximum number of sync conflicts that are reported individually for one source.
+const MAX_CONFLICTS: usize = 5;
 
 /// Returns the status of the node.
 #[operation(GET "/status", Read, tag = "status")]
@@ -172,6 +174,7 @@ fn findings(
         );
     }
     directory_problems(context, &mut add);
+    sync_conflicts(context, &mut add);
     for message in context.mail.problems() {
         add(
             "/filter",
@@ -252,6 +255,28 @@ fn cluster_problems(
             "Check the network connection to the store's nodes, and that a quorum of them is \
              running. Mail for the store waits in the queue.",
         );
+    }
+}
+
+/// Reports the accounts that lack a name or address which their source assigns to them.
+fn sync_conflicts(context: &HttpContext, add: &mut impl FnMut(&str, bool, String, &str)) {
+    for source in context.directory.sources().iter().filter(|source| source.enabled) {
+        let mut conflicts = context.directory.conflicts(source.id);
+        conflicts.retain(|conflict| !conflict.decided_by_source);
+        let prefix = format!("directory connection {}", source.name);
+        for conflict in conflicts.iter().take(MAX_CONFLICTS) {
+            add("/sources", false, format!("{prefix}: {}", conflict.message), &conflict.remedy);
+        }
+        if conflicts.len() > MAX_CONFLICTS {
+            let omitted = conflicts.len() - MAX_CONFLICTS;
+            add(
+                "/sources",
+                false,
+                format!("{prefix}: {omitted} more accounts have name or address conflicts"),
+                "Synchronise the connection under Authentication › Directories to list them, or \
+                 run posthouse source list.",
+            );
+        }
     }
 }
 

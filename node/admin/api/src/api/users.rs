@@ -55,6 +55,7 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         person: PersonView::from(&user.person),
         principals: user.principals.clone(),
         login_names: user.login_names.clone(),
+        conflicts: context.directory.conflicts_of(account.id).into_iter().map(Into::into).collect(),
         has_password: user.password.is_some(),
         must_change_password: password.must_change,
         password_changed: password.set_at.map(|at| at.0),

@@ -14,6 +14,7 @@ mod mail_settings;
 mod relay;
 mod session;
 mod sharing;
+mod sources;
 mod status;
 mod support;
 mod users;
