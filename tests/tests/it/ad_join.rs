@@ -10,12 +10,14 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
     clients::{output_to_string, wait_for, wait_for_mapped_user},
     cluster::TestCluster,
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
-    wire::Imap,
+    sasl::{Kerberos, KerberosOptions, SaslClient},
+    wire::{Imap, LineStream},
 };
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -83,6 +85,34 @@ async fn gssapi_login_at(host: &str, port: u16, ccache: &str) -> Result<()> {
     let output = tokio::time::timeout(TIMEOUT, child.wait_with_output()).await??;
     ensure!(output_to_string(&output).contains("Authenticated."), "{}", output_to_string(&output));
     Ok(())
+}
+
+/// Logs in to ManageSieve with a ticket for `service`.
+fn managesieve_login(node: &TestNode, service: &str, ccache: &str) -> Result<()> {
+    let mut client = Kerberos::new(&KerberosOptions {
+        ccache: ccache.to_owned(),
+        spnego: false,
+        service: format!("{service}@{HOST}"),
+        binding: None,
+        sasl: Some(String::new()),
+    })?;
+    let literal = |token: Vec<u8>| {
+        let text = STANDARD.encode(token);
+        format!("{{{}+}}\r\n{text}\r\n", text.len())
+    };
+    let mut lines = LineStream::plain(node.port("sieve"))?;
+    while !lines.line()?.starts_with("OK") {}
+    let token = client.initial_response()?.context("no token")?;
+    lines.send(format!("AUTHENTICATE \"GSSAPI\" {}", literal(token)).as_bytes())?;
+    loop {
+        let line = lines.line()?;
+        if line.starts_with("OK") {
+            return Ok(());
+        }
+        ensure!(line.starts_with('"'), "{service}: {line}");
+        let response = client.respond(&STANDARD.decode(line.trim_matches('"'))?)?;
+        lines.send(literal(response).as_bytes())?;
+    }
 }
 
 /// Obtains an IMAP service ticket in a separate credential cache. Returns the cache and the
@@ -191,6 +221,9 @@ fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
         wait_for_mapped_user(&node, "alice").await?;
         let (before, old) = ticket(&lab, "before").await?;
         gssapi_login(&before).await?;
+        for service in ["sieve", "imap"] {
+            managesieve_login(&node, service, &before).with_context(|| node.log())?;
+        }
         let findings = doctor(&node)?;
         ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
         // An existing account with that name is not taken over by accident.
@@ -363,7 +396,7 @@ fn failed_join_creates_nothing_and_suggests_a_remedy() {
         ensure!(output.status.success(), "{}\n{}", output_to_string(&output), node.log());
         println!("{}", output_to_string(&output));
         wait_for_mapped_user(&node, "alice").await?;
-        let lines = posthouse_tests::wire::LineStream::tls(node.port("imaps"), &node.ca())?;
+        let lines = LineStream::tls(node.port("imaps"), &node.ca())?;
         let mut imap = posthouse_tests::wire::Imap(lines);
         imap.0.line()?;
         imap.ok(&format!("LOGIN alice {}", lab.account("alice").password))?;
@@ -436,8 +469,59 @@ fn answers_file_joins_node_to_domain() {
         ensure!(outlook.status.success(), "{}", output_to_string(&outlook));
         let findings = doctor(&node)?;
         ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
-        check_change_notifications(&lab, &node).await
+        check_change_notifications(&lab, &node).await?;
+        check_unusual_login_names(&lab, &node).await?;
+        check_recreated_user(&lab, &node).await
     });
+}
+
+const NEW_USER_PASSWORD: &str = "New-User-Pass-2026";
+
+fn add_user(name: &str, attributes: Value) -> AdminOp {
+    AdminOp::AddUser { name: name.into(), password: Some(NEW_USER_PASSWORD.into()), attributes }
+}
+
+/// Logs in to IMAP with SASL PLAIN, which allows any UTF-8 name.
+fn password_login(node: &TestNode, name: &str, password: &str) -> Result<()> {
+    let mut imap = Imap(LineStream::tls(node.port("imaps"), &node.ca())?);
+    imap.0.line()?;
+    let response = STANDARD.encode(format!("\0{name}\0{password}"));
+    imap.ok(&format!("AUTHENTICATE PLAIN {response}")).with_context(|| name.to_owned())?;
+    Ok(())
+}
+
+/// Checks that users whose login names are not valid in an address can log in with those names.
+async fn check_unusual_login_names(lab: &AdLab, node: &TestNode) -> Result<()> {
+    let users = [("søren", "soren"), ("anne marie", "anne.marie"), ("o'brien", "obrien")];
+    lab.admin(&users.map(|(login, _)| add_user(login, json!({})))).await?;
+    node.json(["source", "sync", &lab.dns_domain])?;
+    for (login, username) in users {
+        wait_for_mapped_user(node, username).await?;
+        password_login(node, login, NEW_USER_PASSWORD)?;
+    }
+    password_login(node, "zoë", &lab.account("zoë").password)
+}
+
+/// Checks that a user who is deleted and created again is reported, and that the remedy works.
+async fn check_recreated_user(lab: &AdLab, node: &TestNode) -> Result<()> {
+    const REMEDY: &str = "posthouse user remove leaver@example.test";
+    let add = || add_user("leaver", json!({ "mail": "leaver@example.test" }));
+    lab.admin(&[add()]).await?;
+    node.json(["source", "sync", &lab.dns_domain])?;
+    wait_for_mapped_user(node, "leaver").await?;
+    lab.admin(&[AdminOp::Delete { name: "leaver".into() }, add()]).await?;
+    node.json(["source", "sync", &lab.dns_domain])?;
+    let is_reported =
+        || anyhow::Ok(node.json(["status"])?["problems"].to_string().contains(REMEDY));
+    wait_for("the report of the conflict", async || is_reported().ok()?.then_some(())).await?;
+    ensure!(password_login(node, "leaver", NEW_USER_PASSWORD).is_err(), "the old mailbox opens");
+    for command in [&["auth", "explain", "leaver"][..], &["auth", "doctor"], &["source", "list"]] {
+        let printed = output_to_string(&node.command(command)?);
+        ensure!(printed.contains(REMEDY), "{command:?}: {printed}");
+    }
+    node.json(["user", "remove", "leaver@example.test"])?;
+    ensure!(!is_reported()?, "the conflict is still reported");
+    password_login(node, "leaver", NEW_USER_PASSWORD)
 }
 
 /// Returns the user as `user list` reports it, if the user exists.

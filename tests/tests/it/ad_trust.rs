@@ -122,6 +122,10 @@ fn cluster_joined_by_fingerprint_survives_certificate_renewal() {
         on_controller(&lab, &["/usr/bin/python3", "-c", PUBLISH_CA_SCRIPT, &ca_path]).await?;
         let found = finding(&node, "certificate")?;
         ensure!(found["verdict"] == "ok" && !found.to_string().contains("pinned"), "{found}");
+        // The source can still be changed without the password of the machine account.
+        let set =
+            node.command(["source", "set", &lab.dns_domain, "removal_threshold_percent=11"])?;
+        ensure!(set.status.success(), "{}", output_to_string(&set));
         renew(&lab).await?;
         check_sync_and_login(&node, &lab).with_context(|| node.log())?;
         // A join finds the published CA automatically.
