@@ -4,6 +4,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
+/// The error for a file that exceeds [`crate::MAX_BODY`].
+pub const TABLE_TOO_LARGE: &str =
+    "the file is larger than 1 MB: split it into several files, and repeat the header line in each";
+
 /// A table of users.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct ImportInput {
@@ -65,8 +69,8 @@ pub enum RowState {
 // This type holds a secret, so it must not implement `Debug`.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct ImportRow {
-    /// The spreadsheet row number for a table of users, or a sequence number for other files. Rows
-    /// must be imported in this order.
+    /// The line or spreadsheet row, or a sequence number for Kerio and Zimbra files. Rows must be
+    /// imported in the order in which they are listed.
     pub line: usize,
     /// The kind of account.
     pub kind: RowKind,

@@ -94,8 +94,8 @@ pub use domains::{DomainInput, DomainView};
 pub use etrn::{EtrnServerInput, EtrnServerView};
 pub use groups::{GroupInput, GroupPage, GroupView, MemberChange, Senders};
 pub use imports::{
-    DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TableReading,
-    TableText, UserTable,
+    DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TABLE_TOO_LARGE,
+    TableReading, TableText, UserTable,
 };
 pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};
 pub use login_failures::{FailureList, FailureView};

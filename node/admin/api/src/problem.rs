@@ -238,7 +238,8 @@ pub(crate) async fn wrap_errors(request: Request, next: Next) -> Response {
         _ if status.is_server_error() => ("unavailable", "the request timed out"),
         _ => ("bad_request", "the request is malformed"),
     };
-    let message = if text.is_empty() { default_message.to_owned() } else { text };
+    let is_usable = !text.is_empty() && status != StatusCode::PAYLOAD_TOO_LARGE;
+    let message = if is_usable { text } else { default_message.to_owned() };
     let mut response = Problem::new(status, code, message).into_response();
     parts.headers.remove(header::CONTENT_TYPE);
     parts.headers.remove(header::CONTENT_LENGTH);
@@ -254,6 +255,10 @@ fn storage_error(text: &str) -> Problem {
 
 impl From<JsonRejection> for Problem {
     fn from(rejection: JsonRejection) -> Self {
+        if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
+            return Self::new(rejection.status(), "bad_request", "the request is too large")
+                .remedy("Split the data into several smaller requests.");
+        }
         Self::new(rejection.status(), "bad_request", rejection.body_text())
     }
 }

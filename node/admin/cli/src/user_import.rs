@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use posthouse_api_types::{
-    DirectoryTable, ImportInput, ImportReport, ImportRow, RowState, TableReading, TableText,
-    UserTable,
+    DirectoryTable, ImportInput, ImportReport, ImportRow, MAX_BODY, RowState, TABLE_TOO_LARGE,
+    TableReading, TableText, UserTable,
 };
 use posthouse_import::spreadsheet::escape_formulas;
 use posthouse_net::percent;
@@ -252,7 +252,12 @@ async fn decode_table(
         }
     }
     let path = format!("users/import/text?{}", query.join("&"));
-    let found = session.upload_as::<TableText>(&path, read(file)?).await?.body;
+    let content = read(file)?;
+    // The node may close the connection before a much larger upload has ended.
+    if content.len() > MAX_BODY {
+        bail!(TABLE_TOO_LARGE);
+    }
+    let found = session.upload_as::<TableText>(&path, content).await?.body;
     let candidates = charset_candidates(&found, std::io::stderr().is_terminal());
     if !candidates.is_empty() {
         eprintln!(

@@ -22,6 +22,8 @@ pub struct ImportedAccounts {
 /// A user with a mailbox. This type deliberately does not implement `Debug`.
 #[derive(Default)]
 pub struct ImportedUser {
+    /// The line of the file, if the format has one entry per line.
+    pub line: Option<usize>,
     /// The login name.
     pub name: String,
     pub display_name: String,
@@ -40,6 +42,10 @@ pub struct ImportedUser {
 /// A group or an alias.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportedList {
+    /// The first line that defines the entry, if the format has one entry per line.
+    pub line: Option<usize>,
+    /// The reason why the entry cannot be imported.
+    pub problem: Option<String>,
     /// Whether the entry is a group rather than an alias.
     pub is_group: bool,
     /// The name. `*@domain` is a catch-all.
@@ -90,7 +96,10 @@ pub fn merge_lists(lists: Vec<ImportedList>) -> Vec<ImportedList> {
     for list in lists {
         let index = *indexes.entry((list.is_group, list.name.clone())).or_insert(all.len());
         match all.get_mut(index) {
-            Some(existing) => existing.members.extend(list.members),
+            Some(existing) => {
+                existing.members.extend(list.members);
+                existing.problem = existing.problem.take().or(list.problem);
+            }
             None => all.push(list),
         }
     }

@@ -10,7 +10,7 @@ mod table;
 mod text;
 mod user_rows;
 
-use std::{collections::HashMap, sync::Arc};
+use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
@@ -46,8 +46,9 @@ async fn import_users(
     }
     let mut table = read_table(&input.text).map_err(|reason| Problem::invalid("text", reason))?;
     let domain = users::domain_of(&context, &caller, input.domain)?;
-    let mut lists =
-        ListImporter { context: &context, caller: &caller, domain, pending: HashMap::new() };
+    let (pending, declared) = Default::default();
+    let mut lists = ListImporter { context: &context, caller: &caller, domain, pending, declared };
+    lists.declare(&table);
     if input.make_groups == Some(true) {
         let found = |name: &str| {
             let (domain, name) = lists.split_name(name, domain)?;

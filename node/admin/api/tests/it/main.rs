@@ -17,5 +17,6 @@ mod sharing;
 mod sources;
 mod status;
 mod support;
+mod table_imports;
 mod users;
 mod webmail;

@@ -59,7 +59,7 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
             display_name: value(item, &["Name"]),
             description: value(item, &["Description"]),
             addresses,
-            members: Vec::new(),
+            ..ImportedList::default()
         });
     }
     for item in items("User") {

@@ -3,16 +3,18 @@
 
 use super::{ImportedAccounts, ImportedList, ImportedUser};
 
-/// Returns the logical lines without comments. A line that begins with whitespace continues the
-/// previous one.
-fn logical_lines(text: &str) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for line in
-        text.lines().filter(|line| !line.trim().is_empty() && !line.trim_start().starts_with('#'))
-    {
+/// Maximum number of skipped lines that are reported individually.
+const MAX_REPORTED_LINES: usize = 20;
+
+/// Returns the logical lines without comments, each with its line number. A line that begins with
+/// whitespace continues the previous one.
+fn logical_lines(text: &str) -> Vec<(usize, String)> {
+    let mut lines: Vec<(usize, String)> = Vec::new();
+    for (number, line) in (1..).zip(text.lines()) {
         match lines.last_mut() {
-            Some(last) if line.starts_with([' ', '\t']) => last.push_str(line.trim_end()),
-            _ => lines.push(line.trim().to_owned()),
+            _ if line.trim().is_empty() || line.trim_start().starts_with('#') => {}
+            Some((_, last)) if line.starts_with([' ', '\t']) => last.push_str(line.trim_end()),
+            _ => lines.push((number, line.trim().to_owned())),
         }
     }
     lines
@@ -27,35 +29,42 @@ fn is_name(text: &str) -> bool {
 pub(super) fn parse(text: &str) -> Option<ImportedAccounts> {
     let lines = logical_lines(text);
     let fit = |fits: fn(&str) -> bool| {
-        lines.first().is_some_and(|first| fits(first))
-            && lines.iter().filter(|line| fits(line)).count() * 4 > lines.len() * 3
+        lines.first().is_some_and(|(_, first)| fits(first))
+            && lines.iter().filter(|(_, line)| fits(line)).count() * 4 > lines.len() * 3
     };
     let mut accounts = ImportedAccounts::default();
     let mut unparsed = Vec::new();
     if fit(|line| parse_user(line).is_some()) {
-        for (at, line) in lines.iter().enumerate() {
+        for (at, line) in &lines {
             match parse_user(line) {
-                Some(user) => accounts.users.extend(user),
-                None => unparsed.push(at + 1),
+                Some(user) => {
+                    accounts.users.extend(user.map(|it| ImportedUser { line: Some(*at), ..it }))
+                }
+                None => unparsed.push(*at),
             }
         }
     } else if fit(|line| parse_alias(line).is_some()) {
-        for (at, line) in lines.iter().enumerate() {
+        for (at, line) in &lines {
             match parse_alias(line) {
-                Some(list) => accounts.lists.extend(list),
-                None => unparsed.push(at + 1),
+                Some(list) => {
+                    accounts.lists.extend(list.map(|it| ImportedList { line: Some(*at), ..it }))
+                }
+                None => unparsed.push(*at),
             }
         }
     } else {
         return None;
     }
-    // Entries are reported only by number, because they may contain passwords.
+    // Lines are reported only by number, because they may contain passwords.
     accounts.warnings.extend(
         unparsed
             .iter()
-            .take(20)
-            .map(|at| format!("Entry {at} of the file cannot be parsed and was skipped.")),
+            .take(MAX_REPORTED_LINES)
+            .map(|at| format!("Line {at} of the file cannot be parsed and was skipped.")),
     );
+    if let Some(more) = unparsed.len().checked_sub(MAX_REPORTED_LINES).filter(|more| *more > 0) {
+        accounts.warnings.push(format!("{more} more lines cannot be parsed and were skipped."));
+    }
     Some(accounts)
 }
 

@@ -71,6 +71,7 @@ impl Record<'_> {
             description: self.value("description"),
             addresses: [self.name.clone()].into_iter().chain(self.aliases()).collect(),
             members: forwards.chain(listed.map(|line| line.trim().to_lowercase())).collect(),
+            ..ImportedList::default()
         }
     }
 
@@ -81,6 +82,7 @@ impl Record<'_> {
             .filter(|(_, text)| !text.is_empty())
             .collect();
         ImportedUser {
+            line: None,
             name: self.name.clone(),
             display_name: self.value("displayName"),
             description: self.value("description"),

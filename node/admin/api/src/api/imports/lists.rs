@@ -72,6 +72,8 @@ pub(super) struct ListImporter<'a> {
     pub(super) domain: DomainId,
     /// The names and addresses of earlier valid rows, and whether each can be a group member.
     pub(super) pending: HashMap<(DomainId, String), bool>,
+    /// The names of all groups and aliases in the file. An alias may refer to a later row.
+    pub(super) declared: HashSet<(DomainId, String)>,
 }
 
 /// What a group member or an alias target refers to.
@@ -115,6 +117,24 @@ impl ListImporter<'_> {
         self.pending.extend(all.into_iter().chain([(domain, local)]).map(|key| (key, can_join)));
     }
 
+    /// Records the names of the file's groups and aliases.
+    pub(super) fn declare(&mut self, table: &ImportTable) {
+        let names =
+            table.lists.iter().filter_map(|(_, list)| self.split_name(&list.name, self.domain));
+        self.declared = names.collect();
+    }
+
+    /// Returns whether mail to a local address will reach a recipient after the import.
+    fn has_recipient(&self, (domain, local): &(DomainId, String), address: &str) -> bool {
+        let base = local.split('+').next().unwrap_or_default();
+        let is_in_file = |name: &&str| {
+            let key = (*domain, (*name).to_owned());
+            self.declared.contains(&key) || self.pending.contains_key(&key)
+        };
+        [local.as_str(), base].iter().any(is_in_file)
+            || !self.context.directory.resolve(address).targets.is_empty()
+    }
+
     fn named(&self, domain: DomainId, local: &str) -> Vec<Account> {
         self.context
             .directory
@@ -145,7 +165,7 @@ impl ListImporter<'_> {
                 Ok(ResolvedMember::Account(account.id))
             }
             (None, Some(true)) => Ok(ResolvedMember::Pending),
-            (None, None) if list.is_group => {
+            (None, None) if list.is_group || !self.has_recipient(&key, &address) => {
                 Err(format!("{member} does not exist: import it first, or remove it from the list"))
             }
             _ => Ok(ResolvedMember::Address),
@@ -154,6 +174,9 @@ impl ListImporter<'_> {
 
     /// Builds the account for a list. Returns `None` if the account already exists.
     fn plan(&self, list: &ImportedList, kind: &mut RowKind) -> Result<Option<Account>, String> {
+        if let Some(problem) = &list.problem {
+            return Err(problem.clone());
+        }
         let (context, caller) = (self.context, self.caller);
         let (domain, local) = self
             .split_name(&list.name, self.domain)

@@ -12,15 +12,28 @@ use super::{
 
 const GROUP_ADDRESS: &[&str] =
     &["groupemail", "groupprimaryemail", "groupaddress", "primarysmtpaddress", "email", "mail"];
-const GROUP_NAME: &[&str] = &["groupname", "group", "displayname", "name"];
-const MEMBERS: &[&str] = &["members", "memberemail", "memberaddress", "mitglieder"];
-const ALIAS: &[&str] = &["alias", "address", "source"];
-const TARGETS: &[&str] = &["deliverto", "target", "targets", "destination", "goto"];
+const GROUP_NAME: &[&str] = &[
+    "groupname",
+    "group",
+    "displayname",
+    "name",
+    "gruppenname",
+    "gruppe",
+    "groupe",
+    "grupo",
+    "gruppo",
+];
+const MEMBERS: &[&str] =
+    &["members", "memberemail", "memberaddress", "mitglieder", "membres", "miembros", "membri"];
+const ALIAS: &[&str] = &["alias", "address", "source", "adresse"];
+const TARGETS: &[&str] =
+    &["deliverto", "target", "targets", "destination", "goto", "ziel", "ziele", "destino"];
+const ACTIVE: &[&str] = &["active", "enabled", "aktiv"];
 
 /// Parses a file in one of these formats. Returns `None` for any other file.
 pub(super) fn read(text: &str) -> Option<Result<ImportTable, String>> {
     let parsed = if has_titles(text) { None } else { accounts::parse(text) };
-    Some(parsed.or_else(|| parse_list_table(text))?.map(table))
+    parsed.map(|accounts| accounts.map(table)).or_else(|| parse_list_table(text))
 }
 
 /// Returns whether one of the first lines is a header row. A heading above that row can make a
@@ -37,8 +50,8 @@ fn has_titles(text: &str) -> bool {
     })
 }
 
-/// Converts parsed accounts to a table. Rows are numbered in the order in which they must be
-/// created.
+/// Converts parsed accounts to a table. Entries without a line number are numbered in the order in
+/// which they must be created.
 fn table(people: ImportedAccounts) -> ImportTable {
     let mut notes = people.warnings;
     let user = |(line, user): (usize, accounts::ImportedUser)| {
@@ -49,7 +62,7 @@ fn table(people: ImportedAccounts) -> ImportTable {
             ));
         }
         UserRow {
-            line,
+            line: user.line.unwrap_or(line),
             password: user.password.filter(|_| !user.is_disabled),
             is_disabled: user.is_disabled,
             name: user.name,
@@ -65,13 +78,14 @@ fn table(people: ImportedAccounts) -> ImportTable {
         }
     };
     let users: Vec<_> = (1..).zip(people.users).map(user).collect();
-    let lists = (users.len() + 1..).zip(lists::sort_by_dependency(people.lists)).collect();
+    let lists = (users.len() + 1..).zip(lists::sort_by_dependency(people.lists));
+    let lists = lists.map(|(number, list)| (list.line.unwrap_or(number), list)).collect();
     ImportTable { users, lists, notes, ..ImportTable::default() }
 }
 
 /// Parses a table with a column of group members or alias targets. A list occupies one row, or one
 /// row per member.
-fn parse_list_table(text: &str) -> Option<Result<ImportedAccounts, String>> {
+fn parse_list_table(text: &str) -> Option<Result<ImportTable, String>> {
     let (text, named) = csv::normalise(text);
     named.into_iter().chain(csv::SEPARATORS).find_map(|separator| {
         // Comments such as PowerShell's `#TYPE` line can precede the header row.
@@ -111,7 +125,16 @@ fn parse_list_table(text: &str) -> Option<Result<ImportedAccounts, String>> {
             let name_of = all.first().cloned().unwrap_or_else(|| cell(name).to_lowercase());
             all.sort();
             all.dedup();
+            let has_extra_fields = record.fields.iter().skip(titles.len()).any(|it| !it.is_empty());
             ImportedList {
+                line: Some(record.line),
+                problem: has_extra_fields.then(|| {
+                    format!(
+                        "line {} has more fields than there are columns: enclose a list of \
+                         addresses in quotation marks",
+                        record.line
+                    )
+                }),
                 is_group,
                 name: if name_of.starts_with('@') { format!("*{name_of}") } else { name_of },
                 display_name: if is_group { cell(name).to_owned() } else { String::new() },
@@ -120,10 +143,36 @@ fn parse_list_table(text: &str) -> Option<Result<ImportedAccounts, String>> {
                 members: addresses(&cell(Some(members)).to_lowercase()),
             }
         };
-        let records = csv::parse(&text, separator, usize::MAX);
-        Some(records.map(|all| ImportedAccounts {
-            lists: accounts::merge_lists(all.iter().skip(head + 1).map(list).collect()),
-            ..ImportedAccounts::default()
+        let used = [Some(members), address, name, extra_addresses, description];
+        let unused = first[head].fields.iter().enumerate();
+        let unused = unused.filter(|(at, title)| !used.contains(&Some(*at)) && !title.is_empty());
+        let unknown_columns = unused.map(|(_, title)| title.clone()).collect();
+        Some(csv::parse(&text, separator, usize::MAX).map(|all| {
+            let records = all.get(head + 1..).unwrap_or_default();
+            let accounts = ImportedAccounts {
+                users: Vec::new(),
+                lists: accounts::merge_lists(records.iter().map(list).collect()),
+                warnings: Vec::from_iter(
+                    column(ACTIVE).and_then(|at| inactive_warning(records, at)),
+                ),
+            };
+            ImportTable { unknown_columns, ..table(accounts) }
         }))
+    })
+}
+
+/// Returns a warning if the table marks some lines as inactive, because every imported group and
+/// alias receives mail.
+fn inactive_warning(records: &[csv::Record], column: usize) -> Option<String> {
+    let is_inactive =
+        |cell: &String| ["0", "f", "false", "no", "nein"].contains(&&*cell.to_lowercase());
+    let inactive =
+        records.iter().filter(|record| record.fields.get(column).is_some_and(is_inactive));
+    let lines: Vec<_> = inactive.map(|record| record.line.to_string()).collect();
+    (!lines.is_empty()).then(|| {
+        format!(
+            "These lines are marked as inactive but will receive mail unless you remove them: {}.",
+            lines.join(", ")
+        )
     })
 }

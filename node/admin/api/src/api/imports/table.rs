@@ -263,12 +263,31 @@ fn list(text: &str) -> Vec<String> {
     parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
+/// Replaces each `Anna Berg <anna@x.test>` in a list with its address.
+fn without_display_names(mut text: &str) -> String {
+    let mut result = String::new();
+    while let Some((before, rest)) = text.split_once('<')
+        && let Some((address, after)) = rest.split_once('>')
+    {
+        // A quoted display name may contain separators. An unquoted one begins after the last
+        // separator or address.
+        let kept = before.split_once('"').map(|(kept, _)| kept).unwrap_or_else(|| {
+            let words = before.split_inclusive([' ', ',', ';', '|', '\n']).rev();
+            let name = words.take_while(|word| !word.contains(['@', ',', ';', '|', '\n']));
+            &before[..before.len() - name.map(str::len).sum::<usize>()]
+        });
+        result.extend([kept, ",", address, ","]);
+        text = after;
+    }
+    result + text
+}
+
 /// Splits a list of addresses, including the Exchange and Microsoft 365 form
 /// `SMTP:a@x.test+smtp:b@x.test+SIP:a@x.test`. In that form, non-SMTP addresses are dropped, as are
 /// addresses under `onmicrosoft.com`, which stay with that service.
 pub(super) fn addresses(text: &str) -> Vec<String> {
     const SCHEMES: [&str; 6] = ["sip", "x500", "x400", "eum", "spo", "smtp"];
-    let mut text = text.trim_matches(['{', '}']).to_owned();
+    let mut text = without_display_names(text.trim_matches(['{', '}']));
     for scheme in SCHEMES {
         for spelling in [scheme.to_owned(), scheme.to_uppercase()] {
             text = text.replace(&format!("+{spelling}:"), &format!(",{spelling}:"));

@@ -2,9 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::{Json, body::Bytes, extract::State};
+use axum::{
+    Json,
+    body::Bytes,
+    extract::{State, rejection::BytesRejection},
+    http::StatusCode,
+};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{TableReading, TableText};
+use posthouse_api_types::{TABLE_TOO_LARGE, TableReading, TableText};
 use posthouse_import::charset;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -31,8 +36,14 @@ async fn table_text(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(params): Params<DecodeParams>,
-    file: Bytes,
+    file: Result<Bytes, BytesRejection>,
 ) -> Result<Json<TableText>, Problem> {
+    let file = file.map_err(|rejection| match rejection.status() {
+        status @ StatusCode::PAYLOAD_TOO_LARGE => {
+            Problem::new(status, "too_large", TABLE_TOO_LARGE)
+        }
+        status => Problem::new(status, "bad_request", rejection.body_text()),
+    })?;
     let domain = users::domain_of(&context, &caller, params.domain)?;
     let domain = context.directory.domains().into_iter().find(|one| one.id == domain);
     let name = domain.map(|domain| domain.name.clone()).unwrap_or_default();
