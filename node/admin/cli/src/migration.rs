@@ -108,6 +108,10 @@ pub enum MigrationCommand {
     Add {
         /// A name for the migration.
         name: String,
+        /// A source folder that is not migrated, with its subfolders. `*` matches any text. Can be
+        /// repeated.
+        #[arg(long, value_name = "FOLDER")]
+        exclude: Vec<String>,
         #[command(flatten)]
         origins: Box<MigrationSources>,
     },
@@ -119,6 +123,10 @@ pub enum MigrationCommand {
         name: String,
         /// Settings as field=value.
         fields: Vec<String>,
+        /// Replace the source folders that are not migrated. `*` matches any text. Can be repeated;
+        /// an empty value clears the list.
+        #[arg(long, value_name = "FOLDER")]
+        exclude: Vec<String>,
         /// New sources or passwords. To change one of them, specify all sources and passwords
         /// again.
         #[command(flatten)]
@@ -271,11 +279,13 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
             let plans = session.get_as::<MigrationList>("migrations").await?;
             session.print_rows(&plans.json, &plans.items, None, MIGRATION_COLUMNS)
         }
-        C::Add { name, origins } => add(session, &name, &origins).await,
+        C::Add { name, exclude, origins } => add(session, &name, exclude, &origins).await,
         C::Show(which) => {
             session.print_object(&session.get(&path(session, &which.name).await?).await?)
         }
-        C::Set { name, fields, origins } => set(session, &name, &fields, &origins).await,
+        C::Set { name, fields, exclude, origins } => {
+            set(session, &name, &fields, exclude, &origins).await
+        }
         C::Found(which) => list_owners(session, &which.name).await,
         C::People(arguments) => add_users(session, arguments).await,
         C::Drop { name, users } => {
@@ -338,12 +348,17 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
     }
 }
 
-async fn add(session: &CliSession, name: &str, sources: &MigrationSources) -> Result<()> {
+async fn add(
+    session: &CliSession,
+    name: &str,
+    excluded_folders: Vec<String>,
+    sources: &MigrationSources,
+) -> Result<()> {
     let SourcesWithPasswords { origins, passwords } = sources.read()?;
     if origins.is_empty() {
         bail!("specify a source with --imap, --dav or --files");
     }
-    let settings = MigrationSettings::new(name, origins);
+    let settings = MigrationSettings { excluded_folders, ..MigrationSettings::new(name, origins) };
     let plan = session.post("migrations", &MigrationInput { settings, passwords }).await?;
     let text = format!("Next, add the users: posthouse migration users {name} --domain DOMAIN");
     session.print_success(&text, &plan)
@@ -355,11 +370,16 @@ async fn set(
     session: &CliSession,
     name: &str,
     fields: &[String],
+    mut excluded_folders: Vec<String>,
     sources: &MigrationSources,
 ) -> Result<()> {
     let path = path(session, name).await?;
     let mut settings = json!(session.get_as::<MigrationPlan>(&path).await?.settings);
     set_fields(&mut settings, fields)?;
+    if !excluded_folders.is_empty() {
+        excluded_folders.retain(|pattern| !pattern.is_empty());
+        settings["excluded_folders"] = json!(excluded_folders);
+    }
     let SourcesWithPasswords { origins, passwords } = sources.read()?;
     if !origins.is_empty() {
         settings["origins"] = json!(origins);

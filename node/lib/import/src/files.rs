@@ -23,7 +23,7 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use posthouse_remote_storage::{RemoteStorage, StorageError, StorageErrorKind, display_path};
+use posthouse_remote_storage::{RemoteStorage, StorageError, StorageErrorKind, display_path, join};
 
 pub use self::{
     owners::{FileOwner, discover_owners},
@@ -31,12 +31,15 @@ pub use self::{
 };
 use crate::{
     FetchResult, ImportProblem, ImportSource, Listing, SourceError, SourceFolder, SourceItem,
+    acl::{self, AclEntry},
 };
 
 /// Maximum size of a message, or of a calendar or contacts file, in bytes.
 const MAX_MESSAGE_SIZE: usize = 256 << 20;
 /// Maximum size of an index or keyword file, in bytes.
 const MAX_INDEX_SIZE: u64 = 128 << 20;
+/// Maximum size of an ACL file, in bytes.
+const MAX_ACL_SIZE: u64 = 256 << 10;
 /// The number of files that are read concurrently. On a network share, most of the time is latency.
 const READ_CONCURRENCY: usize = 8;
 
@@ -53,6 +56,7 @@ pub struct FileSource {
     /// The items of the most recently listed folder, by item key.
     items: HashMap<String, read::ItemLocation>,
     unpacked: Vec<tempfile::TempDir>,
+    notes: Vec<ImportProblem>,
 }
 
 /// The files that make up a folder.
@@ -151,7 +155,7 @@ impl FileSource {
     /// Creates the source. `user` is a name as [`discover_owners`] returns it. `scratch` is a
     /// directory for the exclusive use of this server, in which PST files are unpacked.
     pub fn new(storage: Arc<dyn RemoteStorage>, user: &str, scratch: PathBuf) -> Self {
-        let (layouts, items, unpacked) = Default::default();
+        let (layouts, items, unpacked, notes) = Default::default();
         Self {
             storage,
             user: user.to_owned(),
@@ -161,6 +165,7 @@ impl FileSource {
             layouts,
             items,
             unpacked,
+            notes,
         }
     }
 
@@ -176,6 +181,7 @@ impl ImportSource for FileSource {
     fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>> {
         Box::pin(async {
             self.close().await;
+            self.notes.clear();
             let Listing { items, problems } =
                 owners::find_roots(&*self.storage, &self.user, &self.other_users).await?;
             let mut walk = walk::FolderWalker {
@@ -194,11 +200,12 @@ impl ImportSource for FileSource {
         folder: &'a SourceFolder,
     ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>> {
         Box::pin(async {
+            self.notes.clear();
             let layout = self.layouts.get(&folder.key).ok_or_else(|| {
                 SourceError::FolderUnreadable("The folder no longer exists".into())
             })?;
             let Listing { items, problems } =
-                read::list(&*self.storage, layout, folder.role).await?;
+                read::list(&*self.storage, layout, folder.role, &mut self.notes).await?;
             self.items.clear();
             let mut entries = Vec::with_capacity(items.len());
             for (entry, item) in items {
@@ -224,6 +231,29 @@ impl ImportSource for FileSource {
         Box::pin(stream::iter(each.collect::<Vec<_>>()).buffered(READ_CONCURRENCY).try_collect())
     }
 
+    fn notes(&self) -> Vec<ImportProblem> {
+        self.notes.clone()
+    }
+
+    fn acl<'a>(
+        &'a mut self,
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Option<Vec<AclEntry>>, SourceError>> {
+        Box::pin(async {
+            let Some(FolderLayout::Maildir(directory)) = self.layouts.get(&folder.key) else {
+                return Ok(None);
+            };
+            for name in acl::ACL_FILES {
+                match self.storage.read(&join(directory, name), MAX_ACL_SIZE).await {
+                    Ok(file) => return Ok(Some(acl::parse_file(&file))),
+                    Err(error) if error.kind == StorageErrorKind::NotFound => {}
+                    Err(error) => return Err(to_source_error(error)),
+                }
+            }
+            Ok(Some(Vec::new()))
+        })
+    }
+
     fn close(&mut self) -> BoxFuture<'_, ()> {
         self.layouts.clear();
         let unpacked = std::mem::take(&mut self.unpacked);
@@ -240,6 +270,9 @@ pub(crate) fn fuzz(bytes: &[u8]) {
         scanner.found
     };
     assert_eq!(scanned(bytes.len()), scanned(bytes.len() / 7), "where pieces end does not matter");
+    let _ = gmail_labels::apply(&mut scanned(bytes.len()));
+    let _ = (maildir::MaildirUids::parse(bytes), crate::arrival_time(bytes));
+    let _: Vec<_> = acl::parse_file(bytes).iter().map(AclEntry::subject).collect();
     let _ = (
         kerio::role(&kerio::parse_index(bytes)),
         kerio::role_of_message(bytes),

@@ -6,6 +6,7 @@
 
 mod codec;
 mod connection;
+mod exchange;
 mod folders;
 mod login;
 mod messages;
@@ -22,10 +23,13 @@ use posthouse_remote_storage::StorageErrorKind;
 use self::{
     codec::{ImapCommand, ImapResponse, StatusKind},
     connection::ImapConnection,
-    folders::FolderTree,
+    folders::{FolderTree, Namespace, ServerKind},
     messages::{ExamineResult, MessageList},
 };
-use crate::{FetchResult, ImportSource, Listing, SourceError, SourceFolder, SourceItem};
+use crate::{
+    FetchResult, ImportProblem, ImportSource, Listing, SourceError, SourceFolder, SourceItem,
+    acl::AclEntry,
+};
 pub use login::{ImapAccount, ImapSecurity, LoginMethod};
 
 /// Maximum number of message bytes that are buffered at once, whatever sizes the server reported.
@@ -34,7 +38,10 @@ const MAX_BUFFERED_BYTES: usize = 2 * codec::MAX_LITERAL;
 /// One user's mail on an IMAP server.
 pub struct ImapSource {
     account: ImapAccount,
+    is_exchange: bool,
+    namespace: Namespace,
     tree: FolderTree,
+    notes: Vec<ImportProblem>,
     /// The session is taken out while it is in use. After an error or a cancelled request its
     /// protocol state is unknown, so it is not put back.
     session: Option<ImapSession>,
@@ -42,6 +49,7 @@ pub struct ImapSource {
 
 struct ImapSession {
     connection: ImapConnection,
+    server: ServerKind,
     /// The key and UIDVALIDITY of the selected folder.
     selected: Option<(String, u32)>,
     /// The tag and UIDs of a pipelined FETCH for the next batch.
@@ -53,7 +61,14 @@ struct ImapSession {
 impl ImapSource {
     /// Creates the source, which connects on first use.
     pub fn new(account: ImapAccount) -> Self {
-        Self { account, tree: FolderTree::default(), session: None }
+        let (namespace, tree, notes) = Default::default();
+        Self { account, is_exchange: false, namespace, tree, notes, session: None }
+    }
+
+    /// Declares whether the server is known to be Exchange, whose greeting can be customised.
+    #[must_use]
+    pub fn with_exchange(self, is_exchange: bool) -> Self {
+        Self { is_exchange, ..self }
     }
 
     async fn session(&mut self) -> Result<ImapSession, SourceError> {
@@ -61,7 +76,19 @@ impl ImapSource {
             return Ok(session);
         }
         let connection = ImapConnection::open(&self.account).await?;
-        Ok(ImapSession { connection, selected: None, prefetch: None, bodies: HashMap::new() })
+        let server = match &connection.greeting {
+            _ if connection.has_capability("X-GM-EXT-1") => ServerKind::Gmail,
+            greeting if self.is_exchange || greeting.contains("Exchange") => ServerKind::Exchange,
+            greeting if greeting.contains("Zimbra") => ServerKind::Zimbra,
+            _ => ServerKind::Other,
+        };
+        Ok(ImapSession {
+            connection,
+            server,
+            selected: None,
+            prefetch: None,
+            bodies: HashMap::new(),
+        })
     }
 
     fn restore_session<T>(
@@ -86,9 +113,9 @@ impl ImapSession {
         Ok(())
     }
 
-    async fn list_folders(&mut self) -> Result<FolderTree, SourceError> {
+    async fn list_folders(&mut self, namespace: Namespace) -> Result<FolderTree, SourceError> {
         self.drain_prefetch().await?;
-        let mut tree = FolderTree::new(self.connection.has_capability("X-GM-EXT-1"));
+        let mut tree = FolderTree::new(self.server, namespace);
         let mut handle = |response: ImapResponse| tree.handle(&response);
         if self.connection.has_capability("NAMESPACE") {
             self.connection.execute(ImapCommand::new("NAMESPACE"), &mut handle).await?;
@@ -146,7 +173,29 @@ impl ImapSession {
         let mut listed = MessageList::new(examined, tree.labels_of_other_folders(folder));
         let status =
             self.connection.execute(listed.command(), |response| listed.handle(&response)).await?;
-        Ok(listed.finish(&status))
+        let mut listing = listed.finish(&status);
+        if self.server == ServerKind::Gmail {
+            listing.problems.extend(examined.gmail_limit_problem());
+        }
+        Ok(listing)
+    }
+
+    async fn acl(&mut self, folder: &SourceFolder) -> Result<Option<Vec<AclEntry>>, SourceError> {
+        if !self.connection.has_capability("ACL") {
+            return Ok(None);
+        }
+        self.drain_prefetch().await?;
+        let command = ImapCommand::new("GETACL").string(&folders::key_to_bytes(&folder.key));
+        let mut entries = None;
+        let handle = |response: ImapResponse| {
+            entries = folders::acl_entries(&response).or(entries.take());
+            Ok(())
+        };
+        let status = self.connection.execute(command, handle).await?;
+        match status.kind {
+            StatusKind::Ok => Ok(entries),
+            _ => Err(SourceError::FolderUnreadable(status.text)),
+        }
     }
 
     async fn fetch(
@@ -177,7 +226,7 @@ impl ImapSession {
                     false => None,
                 };
             let body = body.take().or_else(|| self.bodies.remove(uid));
-            let is_exchange = self.connection.greeting.contains("Exchange");
+            let is_exchange = self.server == ServerKind::Exchange;
             fetched.push(messages::fetch_result(
                 body,
                 retry_status.as_ref().unwrap_or(&status),
@@ -228,9 +277,11 @@ impl ImportSource for ImapSource {
     fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>> {
         Box::pin(async {
             let mut session = self.session().await?;
-            let tree = session.list_folders().await;
+            let tree = session.list_folders(self.namespace).await;
             self.tree = self.restore_session(session, tree)?;
-            Ok(self.tree.folders())
+            let (listing, notes) = self.tree.folders();
+            self.notes = notes;
+            Ok(listing)
         })
     }
 
@@ -239,6 +290,7 @@ impl ImportSource for ImapSource {
         folder: &'a SourceFolder,
     ) -> BoxFuture<'a, Result<Listing<SourceItem>, SourceError>> {
         Box::pin(async {
+            self.notes.clear();
             let mut session = self.session().await?;
             let listing = session.list(folder, &self.tree).await;
             self.restore_session(session, listing)
@@ -258,6 +310,26 @@ impl ImportSource for ImapSource {
         })
     }
 
+    fn notes(&self) -> Vec<ImportProblem> {
+        self.notes.clone()
+    }
+
+    fn acl<'a>(
+        &'a mut self,
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Option<Vec<AclEntry>>, SourceError>> {
+        Box::pin(async {
+            let mut session = self.session().await?;
+            let entries = session.acl(folder).await;
+            self.restore_session(session, entries)
+        })
+    }
+
+    fn select_public_folders(&mut self) -> bool {
+        self.namespace = Namespace::Public;
+        true
+    }
+
     fn close(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if let Some(mut session) = self.session.take() {
@@ -271,16 +343,18 @@ impl ImportSource for ImapSource {
 #[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     let (mut buffer, mut framer) = (bytes::BytesMut::from(bytes), codec::Framer::default());
-    let (mut tree, mut examined) = (FolderTree::new(true), ExamineResult::default());
+    let mut tree = FolderTree::new(ServerKind::Exchange, Namespace::Personal);
+    let mut examined = ExamineResult::default();
     let mut listed = MessageList::new(examined, Some(HashSet::new()));
     while let Ok(Some(response)) = framer.next(&mut buffer) {
         examined.handle(&response);
+        let _ = folders::acl_entries(&response);
         let _ = (tree.handle(&response), listed.handle(&response), messages::body(&response));
         if let ImapResponse::StatusResponse(status) = &response {
             let _ = (status.backoff(), status.capabilities());
         }
     }
-    for folder in tree.folders().items {
+    for folder in tree.folders().0.items {
         assert!(!folder.path.is_empty());
     }
 }

@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 pub mod accounts;
+pub mod acl;
 pub mod charset;
 pub mod contact_csv;
 pub mod csv;
@@ -11,12 +12,14 @@ pub mod files;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod imap;
+mod message;
 mod source;
 pub mod spreadsheet;
 mod text;
 pub mod text_file;
 mod xml;
 
+pub use message::arrival_time;
 pub use source::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFlags,
     SourceFolder, SourceItem,

@@ -4,6 +4,8 @@
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
+use crate::acl::AclEntry;
+
 /// A source of folders and their items. It is constructed without I/O, connects on first use, and
 /// reconnects after a [`SourceError::Transient`].
 pub trait ImportSource: Send {
@@ -26,6 +28,26 @@ pub trait ImportSource: Send {
         entries: &'a [SourceItem],
         next: &'a [SourceItem],
     ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>>;
+
+    /// Returns what the most recent call of `folders` or `list` skipped deliberately or guessed.
+    /// Unlike a problem, a note does not mean that the listing is incomplete.
+    fn notes(&self) -> Vec<ImportProblem> {
+        Vec::new()
+    }
+
+    /// Returns the permissions of a mail folder, or `None` if the source does not expose them.
+    fn acl<'a>(
+        &'a mut self,
+        _folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Option<Vec<AclEntry>>, SourceError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Makes `folders` return the server's public folders instead of the user's own. Returns
+    /// whether the source distinguishes them.
+    fn select_public_folders(&mut self) -> bool {
+        false
+    }
 
     /// Releases the source. No further calls follow.
     fn close(&mut self) -> BoxFuture<'_, ()> {
@@ -56,6 +78,13 @@ pub struct ImportProblem {
     pub reason: String,
 }
 
+impl ImportProblem {
+    /// Creates a problem or a note.
+    pub fn new(subject: impl Into<String>, reason: impl Into<String>) -> Self {
+        Self { subject: subject.into(), reason: reason.into() }
+    }
+}
+
 /// An error from an import source. The messages are intended for administrators, suggest a remedy
 /// where one is known, and contain no secrets.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -63,6 +92,10 @@ pub enum SourceError {
     /// A lost connection or a busy server. The request is retried after a delay.
     #[error("{0}")]
     Transient(String),
+    /// The account has exceeded a limit of the server. No item is at fault, so the run ends if the
+    /// error persists, and a later run continues.
+    #[error("{0}")]
+    RateLimited(String),
     /// This folder cannot be read, but others may be readable.
     #[error("{0}")]
     FolderUnreadable(String),
@@ -130,8 +163,8 @@ pub struct SourceItem {
     pub version: String,
     /// The size in bytes, which may be an estimate.
     pub size: u64,
-    /// The arrival time of a message, in seconds since the Unix epoch. If it is `None`, the `Date`
-    /// field is used.
+    /// The arrival time of a message, in seconds since the Unix epoch. If it is `None`,
+    /// [`crate::arrival_time`] is used.
     pub received: Option<i64>,
     /// The flags of a message.
     pub flags: SourceFlags,
@@ -157,6 +190,16 @@ impl SourceFlags {
     pub const DELETED: u8 = 8;
     /// `\Draft`
     pub const DRAFT: u8 = 16;
+
+    pub(crate) fn add_keyword(&mut self, word: &str) {
+        const MAX_KEYWORDS: usize = 64;
+        if !word.is_empty()
+            && self.keywords.len() < MAX_KEYWORDS
+            && !self.keywords.iter().any(|known| known == word)
+        {
+            self.keywords.push(word.to_owned());
+        }
+    }
 }
 
 /// The result of fetching an item.

@@ -1,8 +1,14 @@
 //! The parameters and resources that the mail and object importers of a run share.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use posthouse_cluster::env::Clock;
+use posthouse_directory::{Account, AccountId, Directory};
+use uuid::Uuid;
 
 use crate::{
     MigrationJob,
@@ -19,6 +25,11 @@ pub(crate) const SMALL_DELETION_LIMIT: usize = 10;
 /// The parameters and resources of a run.
 pub(crate) struct MigrationRun {
     pub target: TargetMailbox,
+    pub directory: Directory,
+    /// The accounts of the migration's users, by their lower-case names in the source.
+    pub source_logins: HashMap<String, Uuid>,
+    /// The patterns of the source folders that are not imported.
+    pub excluded_folders: Vec<String>,
     pub ledger_store: LedgerStore,
     pub job: MigrationJob,
     /// Whether changes, moves and deletions in the source are also applied locally.
@@ -32,6 +43,13 @@ pub(crate) struct MigrationRun {
     pub throttle: Arc<Throttle>,
     pub clock: Arc<dyn Clock>,
     pub tracker: ProgressTracker,
+}
+
+impl MigrationRun {
+    /// Returns the account that owns the target mailbox.
+    pub(crate) fn owner(&self) -> Option<Arc<Account>> {
+        self.directory.account(AccountId(self.target.mailbox.0))
+    }
 }
 
 /// The part of a run that handles one source.

@@ -34,6 +34,8 @@ pub(crate) const REQUEST_SPACE: &str = "migration-order";
 const EPHEMERAL_TTL_MS: u64 = 400 * 86_400_000;
 const MAX_PLANS: usize = 100;
 const MAX_ORIGINS: usize = 8;
+/// Maximum number of patterns for excluded folders.
+const MAX_EXCLUSIONS: usize = 200;
 /// Maximum number of users in one call, and of changes in one directory transaction.
 const MAX_USERS: usize = 20_000;
 const BATCH_SIZE: usize = 500;
@@ -190,12 +192,17 @@ impl Migrations {
 
     fn validate(&self, settings: &MigrationSettings) -> Result<(), MigrationError> {
         validate_text("name", &settings.name)?;
+        for pattern in &settings.excluded_folders {
+            validate_text("excluded_folders", pattern)?;
+        }
         let is_member = |id| self.directory.nodes().iter().any(|it| it.id == id && it.is_member());
         let addresses: HashSet<_> = settings.origins.iter().map(|it| it.address()).collect();
         let (field, reason) = if settings.name.trim().is_empty() {
             ("name", "a migration requires a name".to_owned())
         } else if !(1..=MAX_ORIGINS).contains(&settings.origins.len()) {
             ("origins", format!("a migration must have 1 to {MAX_ORIGINS} sources"))
+        } else if settings.excluded_folders.len() > MAX_EXCLUSIONS {
+            ("excluded_folders", format!("at most {MAX_EXCLUSIONS} patterns can be excluded"))
         } else if let Some(reason) = settings.origins.iter().find_map(|it| it.validate().err()) {
             ("origins", reason)
         } else if addresses.len() < settings.origins.len() {

@@ -41,6 +41,17 @@ pub(crate) fn special_uses(folders: &[SourceFolder]) -> Vec<Option<FolderUse>> {
     folders.iter().map(|folder| declared_use(folder.role).or_else(|| by_name(folder))).collect()
 }
 
+/// Returns whether a pattern matches the folder or one of its ancestors. Case is ignored, and `*`
+/// matches any text.
+pub(crate) fn is_excluded(folder: &SourceFolder, pattern: &str) -> bool {
+    let name = format!("{}/", folder.path.join("/")).to_lowercase();
+    let pattern = format!("{}/", pattern.trim_end_matches('/')).to_lowercase();
+    let mut parts = pattern.split('*');
+    let rest = name.strip_prefix(parts.next().unwrap_or_default());
+    rest.and_then(|rest| parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)))
+        .is_some()
+}
+
 fn sanitize_level(name: &str) -> String {
     let name = name.replace(char::is_control, " ").replace('/', "_");
     let name = name.get(..name.floor_char_boundary(MAX_LEVEL_LENGTH)).unwrap_or_default();

@@ -146,6 +146,10 @@ impl ImapSettings<'_> {
         &self,
         credentials: &SourceCredentials<'_>,
     ) -> Result<Box<dyn ImportSource>, SourceError> {
-        Ok(Box::new(ImapSource::new(self.account(credentials)?)))
+        let is_exchange = matches!(
+            self.login_method,
+            MigrationLogin::Exchange { .. } | MigrationLogin::Microsoft { .. }
+        );
+        Ok(Box::new(ImapSource::new(self.account(credentials)?).with_exchange(is_exchange)))
     }
 }

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_directory::ShareAccess;
 use posthouse_store::{
     BodyHash, Flags, Folder, FolderUse, MailboxId, Message, NewItem, Quota, Request, Response,
     Stores, Uid, UidSet,
@@ -84,6 +85,9 @@ pub(crate) struct FolderMapping {
     pub is_created: bool,
     /// The subscription state in the source at the last synchronisation.
     pub subscribed: bool,
+    /// The shares that corresponded to the source's ACL at the last synchronisation, by grantee.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shares: BTreeMap<Uuid, ShareAccess>,
 }
 
 /// An append that is about to be requested.

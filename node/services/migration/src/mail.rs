@@ -6,6 +6,7 @@
 mod append;
 mod dry_run;
 mod folders;
+mod permissions;
 mod sync_changes;
 
 use std::collections::{HashMap, HashSet};
@@ -30,6 +31,8 @@ struct FolderSync<'a> {
     folder_key: ShortHash,
     /// The local name to use if the folder has to be created.
     name: String,
+    /// Whether another source folder has the same local name.
+    is_merged: bool,
     /// The number of new messages at the time of the comparison.
     new: u64,
     /// The listing used for the comparison was complete.
@@ -96,9 +99,9 @@ pub(crate) async fn import(
         local_folders.iter().rev().map(|folder| (folder.purpose, folder.name.clone())).collect();
     let mut importer = MailImporter::new(source_run, ledger, local_folders).await?;
     let mut all = Vec::new();
-    for ((folder, mapped), purpose) in
-        folders.iter().zip(map_names(folders, &by_use)).zip(special_uses(folders))
-    {
+    let (names, mut uses) = (map_names(folders, &by_use), HashMap::<String, usize>::new());
+    names.iter().for_each(|mapped| *uses.entry(mapped.name.clone()).or_default() += 1);
+    for ((folder, mapped), purpose) in folders.iter().zip(names).zip(special_uses(folders)) {
         if mapped.is_adjusted {
             let reason = format!(
                 "the name is not valid on this server, so the folder was renamed to {}",
@@ -109,6 +112,7 @@ pub(crate) async fn import(
         let mut sync = FolderSync {
             folder,
             folder_key: source_run.folder_key(folder),
+            is_merged: uses[&mapped.name] > 1,
             name: mapped.name,
             new: 0,
             is_complete: false,
@@ -201,6 +205,7 @@ impl<'a> MailImporter<'a> {
         let (run, folder) = (self.source_run.run, sync.folder);
         let listing = source.list(folder).await?;
         run.tracker.report_problems(&display_name(folder), &listing.problems);
+        run.tracker.report_notes(&display_name(folder), &source.notes());
         let is_complete = listing.problems.is_empty();
         self.is_complete &= is_complete;
         let new = listing
@@ -224,6 +229,7 @@ impl<'a> MailImporter<'a> {
                 self.sync_flags(sync.folder_key, &listing.items).await?;
             }
         }
+        self.sync_permissions(source, sync).await;
         Ok(())
     }
 

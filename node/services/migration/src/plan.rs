@@ -29,6 +29,10 @@ pub struct MigrationSettings {
     /// domain (split-domain routing).
     #[serde(default)]
     pub shares_domain: bool,
+    /// The source folders that are not migrated, together with their subfolders. `/` separates the
+    /// levels of a name, `*` matches any text, and case is ignored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excluded_folders: Vec<String>,
 }
 
 fn at_once() -> u32 {
@@ -50,6 +54,7 @@ impl MigrationSettings {
             every_minutes,
             node: None,
             shares_domain: false,
+            excluded_folders: Vec::new(),
         }
     }
 }

@@ -125,7 +125,7 @@ pub struct MigrationReport {
     pub job: MigrationJob,
     /// The source folders.
     pub folders: Vec<MigrationFolder>,
-    /// The first 5,000 remarks.
+    /// Up to 5,000 remarks.
     pub remarks: Vec<MigrationRemark>,
     /// The number of further remarks that were omitted.
     pub more: u64,

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use posthouse_import::{FetchResult, ImportSource, Listing, SourceError, SourceFolder, SourceItem};
+use posthouse_import::{
+    FetchResult, ImportProblem, ImportSource, Listing, SourceError, SourceFolder, SourceItem,
+    acl::AclEntry,
+};
 use tokio::time::sleep;
 
 /// The delays between retries, in time units.
@@ -50,7 +53,9 @@ impl RetryingSource {
         let limit = if self.has_responded { RETRY_DELAYS.len() } else { MAX_ATTEMPTS };
         for delay in RETRY_DELAYS.into_iter().take(limit) {
             match self.source.folders().await {
-                Err(SourceError::Transient(_)) => sleep(self.time_unit * delay).await,
+                Err(SourceError::Transient(_) | SourceError::RateLimited(_)) => {
+                    sleep(self.time_unit * delay).await
+                }
                 other => {
                     self.has_responded = true;
                     return other;
@@ -106,6 +111,11 @@ impl RetryingSource {
                     ));
                 }
                 Err(SourceError::Transient(reason)) => reason,
+                Err(SourceError::RateLimited(_)) if attempts + 1 < MAX_ATTEMPTS => {
+                    sleep(self.time_unit * RETRY_DELAYS[attempts]).await;
+                    remaining.push((part, attempts + 1));
+                    continue;
+                }
                 Err(other) => return Err(other),
             };
             sleep(self.time_unit * RETRY_DELAYS.get(attempts).copied().unwrap_or(0)).await;
@@ -127,6 +137,22 @@ impl RetryingSource {
             }
         }
         Ok(all)
+    }
+
+    pub(crate) fn notes(&self) -> Vec<ImportProblem> {
+        self.source.notes()
+    }
+
+    /// Reads the permissions of a folder. The request is not retried, because every run repeats it.
+    pub(crate) async fn acl(
+        &mut self,
+        folder: &SourceFolder,
+    ) -> Result<Option<Vec<AclEntry>>, SourceError> {
+        self.source.acl(folder).await
+    }
+
+    pub(crate) fn select_public_folders(&mut self) -> bool {
+        self.source.select_public_folders()
     }
 
     pub(crate) async fn close(&mut self) {

@@ -2,15 +2,17 @@
 
 use std::collections::HashSet;
 
-use posthouse_import::{ImportSource, SourceError};
-use posthouse_store::FolderUse;
+use posthouse_import::{FolderRole, ImportSource, SourceError};
+use posthouse_store::{FolderUse, PUBLIC_FOLDERS};
 
 use crate::{
     context::{MigrationRun, SourceRun},
+    folder_names::is_excluded,
     ledger::{Ledger, LedgerRecord, ShortHash},
     mail, objects,
     retry::RetryingSource,
     target::{RunError, unexpected_response},
+    tracker::display_name,
 };
 
 /// A source that has been opened for one user.
@@ -71,8 +73,22 @@ impl SourceRun<'_> {
         mut source: RetryingSource,
         ledger: &mut Ledger,
     ) -> Result<(), RunError> {
+        let is_public = self.run.owner().is_some_and(|owner| owner.is_public())
+            && source.select_public_folders();
         let mut listing = source.folders().await?;
         self.run.tracker.report_problems("", &listing.problems);
+        self.run.tracker.report_notes("", &source.notes());
+        let patterns = &self.run.excluded_folders;
+        for folder in
+            listing.items.extract_if(.., |it| patterns.iter().any(|one| is_excluded(it, one)))
+        {
+            let reason = "it is excluded in the migration's settings";
+            self.run.tracker.report_warning(&display_name(&folder), "the folder", reason);
+        }
+        for folder in listing.items.iter_mut().filter(|_| is_public) {
+            folder.path.insert(0, PUBLIC_FOLDERS.to_owned());
+            folder.role = FolderRole::Mail;
+        }
         self.is_complete = listing.problems.is_empty();
         listing.items.sort_by(|a, b| (&a.path, &a.key).cmp(&(&b.path, &b.key)));
         let (mail_folders, other_sources): (Vec<_>, Vec<_>) =

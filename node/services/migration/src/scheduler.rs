@@ -86,7 +86,7 @@ struct ActiveRun {
 /// The actor name for the administrative and mailbox audit logs.
 const ACTOR_NAME: &str = "migration";
 
-fn actor() -> Actor {
+pub(crate) fn actor() -> Actor {
     Actor::System(ACTOR_NAME.into())
 }
 
@@ -306,6 +306,15 @@ impl MigrationScheduler {
         origins.map(open).collect()
     }
 
+    /// Returns the accounts of a migration's users by source name. The account for public folders
+    /// is omitted, because it borrows the name of a user.
+    fn source_logins(&self, id: Uuid) -> HashMap<String, Uuid> {
+        let directory = &self.migrations.directory;
+        let mut users = stored_users(directory, id);
+        users.retain(|(id, _)| directory.account(AccountId(*id)).is_some_and(|it| !it.is_public()));
+        users.into_iter().map(|(account, user)| (user.login.to_lowercase(), account)).collect()
+    }
+
     async fn execute(self, task: RunTask) {
         let (migrations, RunTask { id, account, job, .. }) = (&self.migrations, &task);
         let (id, account, job, stage) = (*id, *account, *job, task.user.stage);
@@ -320,6 +329,9 @@ impl MigrationScheduler {
                 mailbox: MailboxId(account),
                 store: None,
             },
+            directory: migrations.directory.clone(),
+            source_logins: self.source_logins(id),
+            excluded_folders: task.plan.settings.excluded_folders.clone(),
             ledger_store: migrations.ledger_store(id, &task.plan, account),
             job,
             syncs_changes: stage != MigrationStage::Switched,

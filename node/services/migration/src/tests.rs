@@ -1,8 +1,11 @@
 //! Tests that run migrations from an in-memory source into a real store and directory.
 
+mod file_sources;
+mod imap_sources;
 mod mail;
 mod object_files;
 mod objects;
+mod permissions;
 mod scheduler;
 mod unreliable_source;
 
@@ -88,6 +91,9 @@ impl TestNode {
     fn run(&self, job: MigrationJob, syncs_changes: bool) -> MigrationRun {
         MigrationRun {
             target: self.target.clone(),
+            directory: self.migrations.directory.clone(),
+            source_logins: Default::default(),
+            excluded_folders: Vec::new(),
             ledger_store: self.ledger_store(),
             job,
             syncs_changes,

@@ -1,5 +1,7 @@
 //! Collects the progress and the report of a run while it is in progress.
 
+use std::collections::HashMap;
+
 use parking_lot::Mutex;
 use posthouse_import::{ImportProblem, SourceFolder, SourceItem};
 
@@ -8,6 +10,8 @@ use crate::{
 };
 
 const MAX_REMARKS: usize = 5000;
+/// The number of remarks per folder that displace those of other folders in a full report.
+const GUARANTEED_REMARKS: usize = 100;
 /// Maximum length of a name or reason, in characters.
 const MAX_TEXT: usize = 500;
 
@@ -17,6 +21,15 @@ pub(crate) struct ProgressTracker {
     pub report: Mutex<MigrationReport>,
     /// The time needed to fetch all new items, extrapolated from the samples of a dry run.
     pub estimated_seconds: Mutex<f64>,
+    pub remark_counts: Mutex<RemarkCounts>,
+}
+
+/// Keeps one folder with very many remarks from displacing those of all others.
+#[derive(Default)]
+pub(crate) struct RemarkCounts {
+    by_folder: HashMap<String, usize>,
+    /// The positions of the remarks that exceed [`GUARANTEED_REMARKS`] for their folder.
+    replaceable: Vec<usize>,
 }
 
 fn sanitize(text: &str) -> String {
@@ -100,18 +113,30 @@ impl ProgressTracker {
             .for_each(|problem| self.report_missing(folder, &problem.subject, &problem.reason));
     }
 
+    pub(crate) fn report_notes(&self, folder: &str, notes: &[ImportProblem]) {
+        notes.iter().for_each(|note| self.report_warning(folder, &note.subject, &note.reason));
+    }
+
     /// Reports an item that differs from its original in the source.
     pub(crate) fn report_warning(&self, folder: &str, what: &str, reason: &str) {
         self.push_remark(folder, what, reason, false);
     }
 
     fn push_remark(&self, folder: &str, what: &str, reason: &str, is_missing: bool) {
-        let mut report = self.report.lock();
-        if report.remarks.len() == MAX_REMARKS {
-            report.more += 1;
+        let (mut report, mut counts) = (self.report.lock(), self.remark_counts.lock());
+        let count = counts.by_folder.entry(folder.to_owned()).or_default();
+        *count += 1;
+        let is_guaranteed = *count <= GUARANTEED_REMARKS;
+        let [folder, what, reason] = [folder, what, reason].map(sanitize);
+        let remark = MigrationRemark { folder, what, why: reason, is_missing };
+        if report.remarks.len() < MAX_REMARKS {
+            counts.replaceable.extend((!is_guaranteed).then_some(report.remarks.len()));
+            report.remarks.push(remark);
             return;
         }
-        let [folder, what, reason] = [folder, what, reason].map(sanitize);
-        report.remarks.push(MigrationRemark { folder, what, why: reason, is_missing });
+        report.more += 1;
+        if is_guaranteed && let Some(position) = counts.replaceable.pop() {
+            report.remarks[position] = remark;
+        }
     }
 }

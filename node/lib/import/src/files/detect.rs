@@ -6,7 +6,7 @@ use bytes::Bytes;
 use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind};
 
 use super::to_source_error;
-use crate::{SourceError, dav::multistatus::colour, text::lines};
+use crate::{SourceError, dav::multistatus::colour};
 
 /// The number of bytes in which the properties of a calendar and the header of a table are sought.
 const TEXT_HEAD_SIZE: u64 = 64 << 10;
@@ -26,16 +26,6 @@ pub(super) async fn has_any_subfolder(
         Err(SourceError::FolderUnreadable(_)) => Ok(false),
         Err(other) => Err(other),
     }
-}
-
-/// Returns whether a file that begins with `head` contains mail.
-pub(super) fn looks_like_mail(head: &[u8]) -> bool {
-    let is_field = |line: &[u8]| {
-        ["received:", "return-path:", "message-id:", "from:"].iter().any(|name| {
-            line.get(..name.len()).is_some_and(|own| own.eq_ignore_ascii_case(name.as_bytes()))
-        })
-    };
-    lines(head).take_while(|line| !line.trim_ascii().is_empty()).any(is_field)
 }
 
 /// The properties that an iCalendar file declares for its calendar.

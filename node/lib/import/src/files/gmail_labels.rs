@@ -1,72 +1,169 @@
 //! Maps Gmail labels to folders and flags. Google Takeout puts all mail in one file, with label
 //! names in the language of the account.
 
-use super::status_headers::StatusHeaders;
+use std::collections::HashSet;
+
+use super::mbox::MboxMessage;
 use crate::{FolderRole, SourceFlags};
 
-/// The system labels in English and German. In other languages they become folders like any other
-/// label.
-const SYSTEM_LABELS: [(FolderRole, &str, &[&str]); 6] = [
-    (FolderRole::Trash, "Trash", &["trash", "bin", "papierkorb"]),
-    (FolderRole::Junk, "Junk", &["spam"]),
-    (FolderRole::Inbox, "INBOX", &["inbox", "posteingang"]),
-    (FolderRole::Sent, "Sent", &["sent", "gesendet"]),
-    (FolderRole::Drafts, "Drafts", &["draft", "drafts", "entwurf", "entwürfe"]),
-    (FolderRole::Archive, UNLABELLED_FOLDER, &[]),
+/// The meaning of a system label.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SystemLabel {
+    Folder(FolderRole, &'static str),
+    Unread,
+    Starred,
+    Important,
+    /// The label adds nothing to what the other labels say.
+    Redundant,
+}
+
+/// The meaning of each position in [`Language::labels`].
+const MEANINGS: [SystemLabel; 9] = [
+    SystemLabel::Folder(FolderRole::Inbox, "INBOX"),
+    SystemLabel::Folder(FolderRole::Sent, "Sent"),
+    SystemLabel::Folder(FolderRole::Drafts, "Drafts"),
+    SystemLabel::Folder(FolderRole::Trash, "Trash"),
+    SystemLabel::Folder(FolderRole::Junk, "Junk"),
+    SystemLabel::Unread,
+    SystemLabel::Starred,
+    SystemLabel::Important,
+    SystemLabel::Redundant,
+];
+
+struct Language {
+    name: &'static str,
+    /// The first word of the labels for inbox categories.
+    category: &'static str,
+    /// The system labels in lower case. `|` separates alternative names.
+    labels: [&'static str; MEANINGS.len()],
+}
+
+/// The languages whose labels are recognised in every file.
+const DEFAULT_LANGUAGES: usize = 2;
+#[rustfmt::skip]
+static LANGUAGES: [Language; 9] = [
+    Language { name: "English", category: "category", labels: [
+        "inbox", "sent", "draft|drafts", "trash|bin", "spam",
+        "unread", "starred", "important", "opened|archived"] },
+    Language { name: "German", category: "kategorie", labels: [
+        "posteingang", "gesendet", "entwurf|entwürfe", "papierkorb", "spam",
+        "ungelesen", "markiert", "wichtig", "geöffnet|archiviert"] },
+    Language { name: "French", category: "catégorie", labels: [
+        "boîte de réception", "envoyé|envoyés|messages envoyés", "brouillon|brouillons",
+        "corbeille", "spam", "non lus|non lu", "favoris|suivis|messages suivis", "important",
+        "ouvert|ouverts|archivé|archivés|messages archivés"] },
+    Language { name: "Spanish", category: "categoría", labels: [
+        "recibidos", "enviado|enviados", "borrador|borradores", "papelera", "spam",
+        "no leído|no leídos", "destacado|destacados", "importante|importantes",
+        "abierto|abiertos|archivado|archivados"] },
+    Language { name: "Italian", category: "categoria", labels: [
+        "posta in arrivo", "inviati|posta inviata", "bozza|bozze", "cestino", "spam",
+        "da leggere|non letti", "speciali", "importante|importanti",
+        "aperto|aperti|archiviato|archiviati"] },
+    Language { name: "Portuguese", category: "categoria", labels: [
+        "caixa de entrada", "enviado|enviados|enviadas", "rascunho|rascunhos", "lixeira|lixo",
+        "spam", "não lida|não lidas|não lidos", "com estrela", "importante",
+        "aberto|aberta|abertos|arquivado|arquivados|arquivadas"] },
+    Language { name: "Dutch", category: "categorie", labels: [
+        "inbox|postvak in", "verzonden", "concept|concepten", "prullenbak", "spam",
+        "ongelezen", "met ster", "belangrijk", "geopend|gearchiveerd"] },
+    Language { name: "Polish", category: "kategoria", labels: [
+        "odebrane", "wysłane", "wersje robocze", "kosz", "spam",
+        "nieprzeczytane", "oznaczone gwiazdką", "ważne", "otwarte|zarchiwizowane"] },
+    Language { name: "Czech", category: "kategorie", labels: [
+        "doručené|doručená pošta", "odesláno|odeslaná pošta", "koncept|koncepty", "koš", "spam",
+        "nepřečtené", "s hvězdičkou", "důležité", "otevřeno|otevřené|archivováno"] },
 ];
 /// The folder for messages without a label.
 pub(super) const UNLABELLED_FOLDER: &str = "Archive";
 /// Maximum number of folders that one message is copied to.
 const MAX_LABELS: usize = 100;
 
-/// Returns the folders of a message, with `/` as the hierarchy separator. Labels that represent
-/// flags are applied to `status`.
-pub(super) fn folders(status: &mut StatusHeaders) -> Vec<String> {
-    let text = status.labels.take().unwrap_or_default();
+impl Language {
+    fn meaning(&self, label: &str) -> Option<SystemLabel> {
+        let after_category = label.strip_prefix(self.category);
+        if after_category.is_some_and(|rest| rest.starts_with([' ', '\u{a0}', ':'])) {
+            return Some(SystemLabel::Redundant);
+        }
+        let position = self.labels.iter().position(|all| all.split('|').any(|one| one == label));
+        position.map(|position| MEANINGS[position])
+    }
+}
+
+fn split(text: &str) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
-    let labels = text.split(|c| {
+    let labels = text.split(move |c| {
         is_quoted ^= c == '"';
         c == ',' && !is_quoted
     });
-    let mut found: Vec<String> = Vec::new();
-    status.flags.system |= SourceFlags::SEEN;
-    for label in labels.map(|label| label.trim().trim_matches('"')).take(MAX_LABELS) {
+    let labels = labels.map(|label| label.trim().trim_matches('"'));
+    labels.filter(|label| !label.is_empty()).take(MAX_LABELS)
+}
+
+/// Sets the folders and flags of the messages that have labels. Returns a note for the report if
+/// the language of the labels was guessed or is unknown.
+///
+/// One language is chosen for the whole file, because the name of a system label in another
+/// language may be a label that the user created.
+pub(super) fn apply(messages: &mut [MboxMessage]) -> Option<String> {
+    let all = messages.iter().filter_map(|message| message.labels.as_deref()).flat_map(split);
+    let mut names: HashSet<String> = all.map(str::to_lowercase).collect();
+    // These two labels are spelled alike in many languages.
+    names.retain(|name| name != "spam" && name != "important");
+    let score = |index: &usize| {
+        names.iter().filter(|name| LANGUAGES[*index].meaning(name).is_some()).count()
+    };
+    let best = (0..LANGUAGES.len()).rev().max_by_key(score).unwrap_or_default();
+    let languages: Vec<_> =
+        LANGUAGES[..DEFAULT_LANGUAGES].iter().chain([&LANGUAGES[best]]).collect();
+    messages.iter_mut().for_each(|message| apply_to_message(message, &languages));
+    if score(&best) == 0 && !names.is_empty() {
+        let note = "Gmail's system labels were not recognised, so every label became a folder and \
+            all messages are marked as read. Set the account's language to English and export again";
+        return Some(note.to_owned());
+    }
+    (best >= DEFAULT_LANGUAGES).then(|| {
+        let name = LANGUAGES[best].name;
+        format!("Gmail's system labels were read as {name}. All other labels became folders")
+    })
+}
+
+fn apply_to_message(message: &mut MboxMessage, languages: &[&Language]) {
+    let Some(text) = message.labels.take() else { return };
+    let (flags, mut found) = (&mut message.entry.flags, Vec::new());
+    flags.system |= SourceFlags::SEEN;
+    for label in split(&text) {
         let lower = label.to_lowercase();
-        match lower.as_str() {
-            "unread" | "ungelesen" => status.flags.system &= !SourceFlags::SEEN,
-            "starred" | "markiert" => status.flags.system |= SourceFlags::FLAGGED,
-            "important" | "wichtig" => status.add_keyword("$Important"),
-            "" | "opened" | "geöffnet" | "archived" | "archiviert" => {}
-            _ if ["category ", "kategorie ", "kategorie: "]
-                .iter()
-                .any(|word| lower.starts_with(word)) => {}
-            _ => match label.strip_prefix("IMAP_") {
-                Some(keyword) => status.add_keyword(keyword),
-                None => {
-                    let system =
-                        SYSTEM_LABELS.iter().find(|(.., names)| names.contains(&lower.as_str()));
-                    found.push(system.map_or(label, |(_, name, _)| name).to_owned());
-                }
+        match languages.iter().find_map(|language| language.meaning(&lower)) {
+            Some(SystemLabel::Folder(_, name)) => found.push(name.to_owned()),
+            Some(SystemLabel::Unread) => flags.system &= !SourceFlags::SEEN,
+            Some(SystemLabel::Starred) => flags.system |= SourceFlags::FLAGGED,
+            Some(SystemLabel::Important) => flags.add_keyword("$Important"),
+            Some(SystemLabel::Redundant) => {}
+            None => match label.strip_prefix("IMAP_") {
+                Some(keyword) => flags.add_keyword(keyword),
+                None => found.push(label.to_owned()),
             },
         }
     }
     found.sort();
     found.dedup();
     if found.iter().any(|name| role(name) == FolderRole::Drafts) {
-        status.flags.system |= SourceFlags::DRAFT;
+        flags.system |= SourceFlags::DRAFT;
     }
     // A message in Trash or Spam keeps its labels, but Gmail shows it under none of them.
-    match found.iter().find(|name| matches!(role(name), FolderRole::Trash | FolderRole::Junk)) {
+    let is_exclusive = |name: &&String| matches!(role(name), FolderRole::Trash | FolderRole::Junk);
+    message.folders = match found.iter().find(is_exclusive) {
         Some(only) => vec![only.clone()],
-        None if found.is_empty() => vec![UNLABELLED_FOLDER.to_owned()],
         None => found,
-    }
+    };
 }
 
-/// Returns the role of a folder that [`folders`] returned.
+/// Returns the role of a folder that [`apply`] assigned.
 pub(super) fn role(folder: &str) -> FolderRole {
-    SYSTEM_LABELS
-        .iter()
-        .find(|(_, name, _)| *name == folder)
-        .map_or(FolderRole::Mail, |(role, ..)| *role)
+    let role = MEANINGS.iter().find_map(|meaning| match meaning {
+        SystemLabel::Folder(role, name) if *name == folder => Some(*role),
+        _ => None,
+    });
+    role.unwrap_or(if folder == UNLABELLED_FOLDER { FolderRole::Archive } else { FolderRole::Mail })
 }

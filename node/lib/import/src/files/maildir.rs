@@ -1,5 +1,7 @@
 //! The Maildir format: one file per message, with the flags in the file name.
 
+use std::collections::HashMap;
+
 use posthouse_mime::utf7;
 
 use super::names;
@@ -7,6 +9,8 @@ use crate::{SourceFlags, SourceItem};
 
 /// The file in which Dovecot maps the lower-case flag letters of a folder to keywords.
 pub const KEYWORDS_FILE: &str = "dovecot-keywords";
+/// The files in which Dovecot and Courier record the UID of each message.
+pub(super) const UID_FILES: [&str; 2] = ["dovecot-uidlist", "courierimapuiddb"];
 const FLAG_LETTERS: [(char, u8); 5] = [
     ('D', SourceFlags::DRAFT),
     ('F', SourceFlags::FLAGGED),
@@ -74,10 +78,7 @@ impl MaildirKeywords {
         &self,
         file: &posthouse_remote_storage::StorageEntry,
     ) -> SourceItem {
-        let found = file.name.rsplit_once("2,").and_then(|(before, letters)| {
-            Some((before.strip_suffix(INFO_SEPARATORS)?, letters.split(',').next()?))
-        });
-        let (unique, letters) = found.unwrap_or((&file.name, ""));
+        let (unique, letters) = split_file_name(&file.name);
         let mut flags = SourceFlags::default();
         for (letter, flag) in FLAG_LETTERS {
             flags.system |= if letters.contains(letter) { flag } else { 0 };
@@ -100,6 +101,41 @@ impl MaildirKeywords {
             received,
             flags,
         }
+    }
+}
+
+/// Splits a file name into the unique name and the flag letters.
+fn split_file_name(name: &str) -> (&str, &str) {
+    let found = name.rsplit_once("2,").and_then(|(before, letters)| {
+        Some((before.strip_suffix(INFO_SEPARATORS)?, letters.split(',').next()?))
+    });
+    found.unwrap_or((name, ""))
+}
+
+/// The UIDs that the old server assigned, by unique name.
+#[derive(Default)]
+pub(super) struct MaildirUids(HashMap<String, u32>);
+
+impl MaildirUids {
+    /// Parses one of [`UID_FILES`]. After the header, each line has the form `uid name` or
+    /// `uid [extensions] :name`.
+    pub(super) fn parse(file: &[u8]) -> Self {
+        let entry = |line: &str| -> Option<(String, u32)> {
+            let (uid, rest) = line.split_once(' ')?;
+            let name = line.split_once(" :").map_or(rest, |(_, name)| name);
+            Some((split_file_name(name).0.to_owned(), uid.parse().ok()?))
+        };
+        Self(String::from_utf8_lossy(file).lines().skip(1).filter_map(entry).collect())
+    }
+
+    /// Returns a key that sorts messages in order of arrival: by UID, and then, for those that the
+    /// old server had not indexed, by time. The `M` field of a unique name has the microseconds.
+    pub(super) fn arrival_order(&self, item: &SourceItem) -> (u32, Option<i64>, Option<u32>) {
+        let microseconds = || -> Option<u32> {
+            let (_, rest) = item.key.split('.').nth(1)?.split_once('M')?;
+            rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+        };
+        (self.0.get(&item.key).copied().unwrap_or(u32::MAX), item.received, microseconds())
     }
 }
 

@@ -11,11 +11,12 @@ use memchr::memmem;
 use posthouse_mime::{Date, Header, utc};
 
 use super::{
-    MAX_MESSAGE_SIZE, gmail_labels,
+    MAX_MESSAGE_SIZE,
     status_headers::{STATUS_LETTERS, StatusHeaders},
 };
 use crate::{
     SourceFlags, SourceItem,
+    message::preamble_length,
     text::{lines, to_crlf},
 };
 
@@ -159,7 +160,7 @@ pub(super) fn message(bytes: &[u8], span: MessageSpan) -> (StatusHeaders, Bytes)
     let rest = &bytes[first.len()..];
     let (status, header, text) = match first.starts_with(EXPORT_FROM_LINE.as_bytes()) {
         true => parse_exported(rest).unwrap_or_else(|| StatusHeaders::extract(rest, false)),
-        false => StatusHeaders::extract(rest, is_gmail(first)),
+        false => StatusHeaders::extract(&rest[preamble_length(rest)..], is_gmail(first)),
     };
     let mut message = header;
     match !span.has_content_length && memmem::find(text, b">From ").is_some() {
@@ -182,7 +183,7 @@ fn parse_exported(mut rest: &[u8]) -> Option<(StatusHeaders, Vec<u8>, &[u8])> {
         let value = std::str::from_utf8(line).ok()?.strip_prefix(name)?;
         match name {
             "X-Keywords:" => {
-                value.split_ascii_whitespace().for_each(|word| status.add_keyword(word))
+                value.split_ascii_whitespace().for_each(|word| status.flags.add_keyword(word))
             }
             _ => status.apply_letters(value),
         }
@@ -196,7 +197,9 @@ fn parse_exported(mut rest: &[u8]) -> Option<(StatusHeaders, Vec<u8>, &[u8])> {
 pub(super) struct MboxMessage {
     pub(super) entry: SourceItem,
     pub(super) span: MessageSpan,
-    /// The folders of the message, if the file comes from Google Takeout.
+    /// The value of `X-Gmail-Labels`, if the message comes from Google Takeout.
+    pub(super) labels: Option<String>,
+    /// The folders to which `gmail_labels::apply` has mapped the labels.
     pub(super) folders: Vec<String>,
 }
 
@@ -263,12 +266,12 @@ impl MboxScanner {
     fn record(&mut self, length: usize, has_content_length: bool) {
         let span = MessageSpan { offset: self.offset, length: length as u64, has_content_length };
         let bytes = &self.buffer[..length];
-        let (mut status, message) = message(bytes, span);
+        let (status, message) = message(bytes, span);
         if status.is_expunged || message.trim_ascii().is_empty() {
             return;
         }
         let first = lines(bytes).next().unwrap_or_default();
-        let folders = if is_gmail(first) { gmail_labels::folders(&mut status) } else { Vec::new() };
+        let labels = is_gmail(first).then(|| status.labels.unwrap_or_default());
         // Thunderbird's separator lines (`From - `) hold the time when the file was last written,
         // so that time is not used as the arrival time.
         let received = from_line_time(first).filter(|_| !first.starts_with(b"From - "));
@@ -277,6 +280,6 @@ impl MboxScanner {
         *count += 1;
         let (key, size) = (format!("{hash}-{count}"), message.len() as u64);
         let entry = SourceItem { key, version: String::new(), size, received, flags: status.flags };
-        self.found.push(MboxMessage { entry, span, folders });
+        self.found.push(MboxMessage { entry, span, labels, folders: Vec::new() });
     }
 }

@@ -49,10 +49,15 @@ pub(super) fn unescape(file: &str) -> String {
     }
 }
 
-/// Returns whether a file is another program's metadata. An `.eml` file that is named after its
-/// subject may begin with a dot, whereas `._` marks the files that macOS adds.
+/// Returns whether a file holds the metadata that macOS adds when it copies another file.
+pub(super) fn is_apple_double(file: &str) -> bool {
+    file.starts_with("._")
+}
+
+/// Returns whether a file in a directory of messages is another program's metadata. An `.eml` file
+/// that is named after its subject may begin with a dot.
 pub(super) fn is_hidden(file: &str) -> bool {
-    file.starts_with("._") || (file.starts_with('.') && extension(file).1 != "eml")
+    is_apple_double(file) || (file.starts_with('.') && extension(file).1 != "eml")
 }
 
 /// Splits a file name into its stem and its lower-case extension.

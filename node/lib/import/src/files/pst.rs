@@ -13,7 +13,7 @@ use std::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use memchr::memmem;
-use posthouse_mime::{BodyPart, MessageStructure};
+use posthouse_mime::{BodyPart, Header, MessageStructure};
 use posthouse_remote_storage::RemoteStorage;
 use tempfile::TempDir;
 use tokio::{io::AsyncWriteExt, process::Command, sync::Semaphore};
@@ -21,7 +21,11 @@ use tokio::{io::AsyncWriteExt, process::Command, sync::Semaphore};
 use super::{
     MAX_MESSAGE_SIZE, content_hash, names, rtf, status_headers::StatusHeaders, to_source_error,
 };
-use crate::{FolderRole, SourceError, SourceFlags, SourceItem, text::to_crlf};
+use crate::{
+    FolderRole, SourceError, SourceFlags, SourceItem,
+    message::{arrival_time, preamble_length},
+    text::to_crlf,
+};
 
 pub(super) const READPST: &str = "readpst";
 /// Allows one unpacking at a time, because each uses a CPU core and much disk space.
@@ -221,7 +225,19 @@ pub(super) fn read(file: &Path) -> io::Result<(SourceItem, Bytes)> {
         (content_hash(&bytes), SourceFlags::default(), bytes)
     };
     let version = if is_mail { String::new() } else { key.clone() };
-    Ok((SourceItem { key, version, size: bytes.len() as u64, received: None, flags }, bytes))
+    let bytes = bytes.slice(preamble_length(&bytes)..);
+    let received = if is_mail { arrival_time(&bytes) } else { None };
+    Ok((SourceItem { key, version, size: bytes.len() as u64, received, flags }, bytes))
+}
+
+/// Returns whether readpst found no Internet address for the sender or the recipients of a message,
+/// as happens with mail between the users of one Exchange organisation.
+pub(super) fn lacks_addresses(message: &[u8]) -> bool {
+    let header = Header::parse(message);
+    let first = |name: &str| header.all(name).next().map(|field| header.text(&field));
+    // An empty group, such as `undisclosed-recipients:;`, has no addresses to lose.
+    first("From").is_some_and(|from| from.contains("<MAILER-DAEMON>"))
+        || first("To").is_some_and(|to| !to.trim().is_empty() && !to.contains(['@', ':']))
 }
 
 /// Returns the key, the flags and the content of a message that readpst wrote.

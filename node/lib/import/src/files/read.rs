@@ -3,20 +3,25 @@
 use std::{collections::HashMap, io::Read, path::PathBuf};
 
 use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_mime::{Header, fields::is_mbox_from_line};
 use posthouse_remote_storage::{
     RemoteStorage, StorageEntryKind, StorageErrorKind, display_path, join,
 };
 
 use super::{
-    FolderLayout, MAX_MESSAGE_SIZE, content_hash, kerio, maildir, mbox, names, pst, read_optional,
-    run_blocking, scan_mbox, to_source_error,
+    FolderLayout, MAX_MESSAGE_SIZE, READ_CONCURRENCY, content_hash, gmail_labels, kerio, maildir,
+    mbox, names, pst, read_optional, run_blocking, scan_mbox, to_source_error,
 };
 use crate::{
     FetchResult, FolderRole, ImportProblem, Listing, SourceError, SourceFlags, SourceItem,
+    message::{arrival_time, preamble_length},
     text::{lines, to_crlf},
     text_file,
 };
+
+/// The number of bytes of an `.eml` file in which the arrival time is sought.
+const HEADER_SIZE: u64 = 64 << 10;
 
 /// The location of an item's bytes.
 #[derive(Clone)]
@@ -68,6 +73,7 @@ pub(super) async fn list(
     storage: &dyn RemoteStorage,
     layout: &FolderLayout,
     role: FolderRole,
+    notes: &mut Vec<ImportProblem>,
 ) -> Result<Items, SourceError> {
     let part = |file: &str, one: &mbox::MboxMessage| {
         (one.entry.clone(), ItemLocation::File(file.to_owned(), FileFormat::Mbox(one.span)))
@@ -75,7 +81,9 @@ pub(super) async fn list(
     let mut items = Items::from(Vec::new());
     match layout {
         FolderLayout::Mbox(file) => {
-            let Listing { items: found, problems } = scan_mbox(storage, file).await?;
+            let Listing { items: mut found, problems } = scan_mbox(storage, file).await?;
+            // Messages that were appended from Google Takeout keep their flags.
+            gmail_labels::apply(&mut found);
             items = Listing {
                 items: found.into_iter().map(|one| part(file, &one)).collect(),
                 problems,
@@ -101,23 +109,16 @@ pub(super) async fn list(
                     ));
                 }
             }
-            items.items.sort_by_key(|(entry, _)| entry.received);
-        }
-        FolderLayout::Eml(folder) => {
-            for file in files_in(storage, folder)
-                .await?
-                .iter()
-                .filter(|file| names::extension(&file.name).1 == "eml")
-            {
-                // An `.eml` file has no flags. It is marked as seen to avoid thousands of unread
-                // messages.
-                let flags = SourceFlags { system: SourceFlags::SEEN, keywords: Vec::new() };
-                items.items.push((
-                    SourceItem { flags, ..item_from_file(file, true) },
-                    ItemLocation::File(join(folder, &file.name), FileFormat::Message),
-                ));
+            let mut uids = maildir::MaildirUids::default();
+            for name in maildir::UID_FILES {
+                if let Some(file) = read_optional(storage, &join(folder, name)).await? {
+                    uids = maildir::MaildirUids::parse(&file);
+                    break;
+                }
             }
+            items.items.sort_by_cached_key(|(entry, _)| uids.arrival_order(entry));
         }
+        FolderLayout::Eml(folder) => items = list_eml(storage, folder).await?,
         FolderLayout::Kerio(folder) => items = list_kerio(storage, folder, role).await?,
         FolderLayout::Objects(files) => {
             items.items.extend(files.iter().map(|(path, file)| {
@@ -126,10 +127,45 @@ pub(super) async fn list(
         }
         FolderLayout::Pst(files) => {
             let files = files.clone();
-            items = run_blocking(move || list_pst(files)).await?;
+            let (listed, found) = run_blocking(move || list_pst(files)).await?;
+            items = listed;
+            notes.extend(found);
         }
     }
     Ok(items)
+}
+
+/// Sorts messages whose file names say nothing about their order. Undated messages come last,
+/// because they are stored with the current time.
+fn sort_by_arrival(items: &mut Items) {
+    items.items.sort_by_key(|(entry, _)| entry.received.unwrap_or(i64::MAX));
+}
+
+async fn list_eml(storage: &dyn RemoteStorage, folder: &str) -> Result<Items, SourceError> {
+    let mut files = files_in(storage, folder).await?;
+    files.retain(|file| names::extension(&file.name).1 == "eml");
+    let each: Vec<_> = files.iter().map(|file| eml_item(storage, folder, file)).collect();
+    let all: Vec<_> = stream::iter(each).buffered(READ_CONCURRENCY).try_collect().await?;
+    let mut items = Items::from(all);
+    sort_by_arrival(&mut items);
+    Ok(items)
+}
+
+async fn eml_item(
+    storage: &dyn RemoteStorage,
+    folder: &str,
+    file: &posthouse_remote_storage::StorageEntry,
+) -> Result<(SourceItem, ItemLocation), SourceError> {
+    let path = join(folder, &file.name);
+    let received = match storage.read_range(&path, 0, HEADER_SIZE).await.map_err(to_source_error) {
+        // The error is reported when the file is fetched.
+        Err(SourceError::FolderUnreadable(_)) => None,
+        head => read_message(head?).ok().and_then(|head| arrival_time(&head)),
+    };
+    // An `.eml` file has no flags. It is marked as seen to avoid thousands of unread messages.
+    let flags = SourceFlags { system: SourceFlags::SEEN, keywords: Vec::new() };
+    let item = SourceItem { flags, received, ..item_from_file(file, true) };
+    Ok((item, ItemLocation::File(path, FileFormat::Message)))
 }
 
 /// Lists a Kerio folder. The files determine which items exist, and the index only adds metadata.
@@ -166,11 +202,14 @@ async fn list_kerio(
     Ok(items)
 }
 
-fn list_pst(files: Vec<PathBuf>) -> Items {
+/// Returns the items, and a note if addresses are missing from some of them.
+fn list_pst(files: Vec<PathBuf>) -> (Items, Option<ImportProblem>) {
+    let mut without_address = 0;
     let (mut items, mut counts) = (Items::from(Vec::new()), HashMap::<String, u32>::new());
     for (number, file) in files.into_iter().enumerate() {
         match pst::read(&file) {
-            Ok((entry, _)) => {
+            Ok((entry, bytes)) => {
+                without_address += usize::from(pst::lacks_addresses(&bytes));
                 let count = counts.entry(entry.key.clone()).or_default();
                 *count += 1;
                 items.items.push((
@@ -184,7 +223,12 @@ fn list_pst(files: Vec<PathBuf>) -> Items {
             }),
         }
     }
-    items
+    sort_by_arrival(&mut items);
+    let reason = "the PST file has only the names of their senders or recipients, so they cannot be \
+        answered or found by address, and such a sender appears as MAILER-DAEMON. Migrate over \
+        IMAP to keep the addresses";
+    let note = ImportProblem::new(format!("{without_address} messages"), reason);
+    (items, (without_address > 0).then_some(note))
 }
 
 pub(super) async fn fetch(
@@ -274,7 +318,8 @@ fn read_message(mut bytes: Bytes) -> Result<Bytes, String> {
     }
     let rest = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
     let first = lines(rest).next().filter(|line| is_mbox_from_line(line)).map_or(0, <[u8]>::len);
-    let bytes = bytes.slice_ref(&rest[first..]);
+    let rest = &rest[first..];
+    let bytes = bytes.slice_ref(&rest[preamble_length(rest)..]);
     if bytes.is_empty() {
         return Err("the file is empty".into());
     }

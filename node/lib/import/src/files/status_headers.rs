@@ -46,7 +46,7 @@ impl StatusHeaders {
                     status.apply_letters(&text())
                 }
                 "x-keywords" | "x-mozilla-keys" => {
-                    text().split([' ', '\t', ',']).for_each(|word| status.add_keyword(word))
+                    text().split([' ', '\t', ',']).for_each(|word| status.flags.add_keyword(word))
                 }
                 "x-mozilla-status" => status
                     .apply_mozilla_status(u32::from_str_radix(&text(), 16).unwrap_or(0) & 0xffff),
@@ -82,17 +82,6 @@ impl StatusHeaders {
         }
     }
 
-    pub(super) fn add_keyword(&mut self, word: &str) {
-        const MAX_KEYWORDS: usize = 64;
-        let keywords = &mut self.flags.keywords;
-        if !word.is_empty()
-            && keywords.len() < MAX_KEYWORDS
-            && !keywords.iter().any(|known| known == word)
-        {
-            keywords.push(word.to_owned());
-        }
-    }
-
     /// Applies Thunderbird's status bits.
     fn apply_mozilla_status(&mut self, bits: u32) {
         for (bit, flag) in [
@@ -105,7 +94,7 @@ impl StatusHeaders {
         }
         self.is_expunged |= bits & 8 != 0;
         if bits & 0x1000 != 0 {
-            self.add_keyword("$Forwarded");
+            self.flags.add_keyword("$Forwarded");
         }
     }
 }

@@ -1,4 +1,5 @@
 mod parsers;
+mod pst_order;
 mod rtf_bodies;
 
 use std::{fs, io::Write, os::unix::fs::PermissionsExt};

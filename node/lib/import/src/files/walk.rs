@@ -13,7 +13,9 @@ use super::{
     owners::UserRoot,
     pst, to_source_error,
 };
-use crate::{FolderRole, ImportProblem, Listing, SourceError, SourceFolder};
+use crate::{
+    FolderRole, ImportProblem, Listing, SourceError, SourceFolder, message::looks_like_mail,
+};
 
 const MAX_DEPTH: usize = 64;
 const MAX_FOLDERS: usize = 50_000;
@@ -87,6 +89,10 @@ impl FolderWalker<'_> {
         }
     }
 
+    fn note(&mut self, file: &str, reason: &str) {
+        self.files.notes.push(ImportProblem::new(display_path(file), reason));
+    }
+
     fn add(&mut self, key: String, path: Vec<String>, role: FolderRole, layout: FolderLayout) {
         let (path, role) = match (path.is_empty(), role) {
             (true, FolderRole::Mail) => (vec!["INBOX".to_owned()], FolderRole::Inbox),
@@ -146,9 +152,13 @@ impl FolderWalker<'_> {
                 self.visit_files(&at, &entries, is_apple).await?;
             }
             self.visit_subdirectories(&at, &entries, is_maildir, is_kerio).await?;
-            for entry in entries.iter().filter(|entry| {
-                entry.kind == StorageEntryKind::Other && !entry.name.starts_with('.')
-            }) {
+            // In a Maildir, a link whose name begins with a dot is usually a shared folder.
+            let may_be_folder =
+                |name: &str| !name.starts_with('.') || (is_maildir && !name.ends_with(".sieve"));
+            for entry in entries
+                .iter()
+                .filter(|entry| entry.kind == StorageEntryKind::Other && may_be_folder(&entry.name))
+            {
                 let reason =
                     "The entry is a symbolic link or a special file and was skipped".to_owned();
                 self.report_error(
@@ -191,15 +201,20 @@ impl FolderWalker<'_> {
                     child_path(&at.path, name)
                 }
                 _ if is_top && (is_mail_root(name) || name == "Takeout") => Vec::new(),
-                _ if name.starts_with('.') => {
-                    if !is_maildir
-                        && !detect::has_any_subfolder(&*storage, &file, &["cur", "new"]).await?
-                    {
-                        continue;
-                    }
+                _ if name.starts_with('.')
+                    && (is_maildir
+                        || detect::has_any_subfolder(&*storage, &file, &["cur", "new"])
+                            .await?) =>
+                {
                     [at.path.clone(), maildir::decode_levels(name)].concat()
                 }
                 _ if matches!(extension.as_str(), "sbd" | "mbox") => child_path(&at.path, stem),
+                _ if name.starts_with('.') => {
+                    let reason = "The hidden directory was skipped. If it contains mail, remove \
+                        the dot from the beginning of its name";
+                    self.note(&file, reason);
+                    continue;
+                }
                 _ => child_path(&at.path, name),
             };
             let inner = WalkPosition {
@@ -220,9 +235,9 @@ impl FolderWalker<'_> {
         entries: &[StorageEntry],
         is_apple: bool,
     ) -> Result<(), SourceError> {
-        let files = entries
-            .iter()
-            .filter(|entry| entry.kind == StorageEntryKind::File && !names::is_hidden(&entry.name));
+        let files = entries.iter().filter(|entry| {
+            entry.kind == StorageEntryKind::File && !names::is_apple_double(&entry.name)
+        });
         let has = |name: String| entries.binary_search_by(|entry| entry.name.cmp(&name)).is_ok();
         let (mut texts, mut has_messages, mut unsupported) = (Vec::new(), false, BTreeSet::new());
         let mut unknown = 0;
@@ -322,8 +337,10 @@ impl FolderWalker<'_> {
             }
             Some(at) if mbox::is_gmail(&head[at..]) => {
                 let mut scan = super::scan_mbox(&*self.files.storage, file).await?;
-                // A concatenated file can contain messages that are not from Google and have no
-                // labels. They go to the folder for unlabelled messages.
+                if let Some(reason) = gmail_labels::apply(&mut scan.items) {
+                    self.note(file, &reason);
+                }
+                // This includes the messages of a concatenated file that are not from Google.
                 for found in scan.items.iter_mut().filter(|found| found.folders.is_empty()) {
                     found.folders.push(gmail_labels::UNLABELLED_FOLDER.to_owned());
                 }
@@ -346,7 +363,7 @@ impl FolderWalker<'_> {
                     );
                 }
             }
-            None if !is_known_mailbox => return Ok(detect::looks_like_mail(&head)),
+            None if !is_known_mailbox => return Ok(looks_like_mail(&head)),
             None if !head.trim_ascii().is_empty() => {
                 return Err(SourceError::FolderUnreadable(
                     "The file is not in mbox format: it does not begin with a \"From …\" line"

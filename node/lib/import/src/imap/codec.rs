@@ -101,6 +101,13 @@ impl StatusResponse {
         Some(self.code("CAPABILITY")?.split(' ').map(str::to_ascii_uppercase).collect())
     }
 
+    /// Returns whether the response reports that a Gmail account has reached its daily limits.
+    pub(super) fn is_rate_limit(&self) -> bool {
+        let text = self.text.to_ascii_lowercase();
+        self.kind != StatusKind::Ok
+            && (self.code("OVERQUOTA").is_some() || text.contains("bandwidth limit"))
+    }
+
     /// Returns the delay before a retry if the response is a temporary failure.
     pub(super) fn backoff(&self) -> Option<Duration> {
         let text = self.text.to_ascii_lowercase();
@@ -108,7 +115,7 @@ impl StatusResponse {
             let millis = rest.split_whitespace().next().and_then(|number| number.parse().ok());
             return Some(Duration::from_millis(millis.unwrap_or(0)).min(MAX_BACKOFF));
         }
-        let codes = ["UNAVAILABLE", "INUSE", "LIMIT", "THROTTLED", "OVERQUOTA"];
+        let codes = ["UNAVAILABLE", "INUSE", "LIMIT", "THROTTLED"];
         let words = ["but not connected", "too many simultaneous", "server unavailable"];
         let is_transient = codes.iter().any(|code| self.code(code).is_some())
             || words.iter().any(|words| text.contains(words));

@@ -40,6 +40,11 @@ fn connection_lost(reason: impl std::fmt::Display) -> SourceError {
     SourceError::Transient(format!("the connection to the server was lost: {reason}"))
 }
 
+/// Returns whether a response ends a command, as opposed to being an untagged warning.
+fn ends_command(status: &StatusResponse) -> bool {
+    status.tag != "*" || status.kind == StatusKind::Bye
+}
+
 impl ImapConnection {
     /// Connects, sets up TLS as the account specifies, and authenticates.
     pub(super) async fn open(account: &ImapAccount) -> Result<Self, SourceError> {
@@ -230,6 +235,13 @@ impl ImapConnection {
             }
         };
         match &response {
+            ImapResponse::StatusResponse(status)
+                if status.is_rate_limit() && ends_command(status) =>
+            {
+                let reason = "the account has exceeded the server's command or bandwidth limits, \
+                    which Gmail resets within a day: a later run continues";
+                return Err(SourceError::RateLimited(reason.into()));
+            }
             ImapResponse::StatusResponse(status) if status.kind == StatusKind::Bye => {
                 sleep(status.backoff().unwrap_or_default()).await;
                 return Err(connection_lost(&status.text));

@@ -1,12 +1,16 @@
-//! Determines the user's personal folders and their names. This module performs no I/O.
+//! Determines the folders to import, their names and their permissions. This module performs no
+//! I/O.
 
 use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
 use posthouse_mime::utf7;
 
-use super::codec::{ImapResponse, ImapValue};
-use crate::{FolderRole, ImportProblem, Listing, SourceError, SourceFolder};
+use super::{
+    codec::{ImapResponse, ImapValue},
+    exchange,
+};
+use crate::{FolderRole, ImportProblem, Listing, SourceError, SourceFolder, acl::AclEntry};
 
 const MAX_FOLDERS: usize = 100_000;
 /// Maximum length of a folder name, in bytes.
@@ -22,12 +26,33 @@ const ROLES: [(&str, FolderRole); 6] = [
     ("\\archive", FolderRole::Archive),
 ];
 
+/// The server products that need special handling.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum ServerKind {
+    Exchange,
+    Gmail,
+    Zimbra,
+    #[default]
+    Other,
+}
+
+/// The classes of namespaces (RFC 2342).
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Namespace {
+    #[default]
+    Personal,
+    OtherUsers,
+    Public,
+}
+
 /// The results of NAMESPACE, LIST and LSUB.
 #[derive(Default)]
 pub(super) struct FolderTree {
-    is_gmail: bool,
-    /// The namespace prefixes, each with whether it is a personal namespace.
-    namespaces: Vec<(Vec<u8>, bool)>,
+    server: ServerKind,
+    /// The class of namespace whose folders are imported.
+    selected: Namespace,
+    /// The namespace prefixes.
+    namespaces: Vec<(Vec<u8>, Namespace)>,
     listed: BTreeMap<Vec<u8>, ListEntry>,
     subscribed: HashSet<Vec<u8>>,
     unparsed: usize,
@@ -72,9 +97,20 @@ fn name(values: &[ImapValue]) -> Option<Vec<u8>> {
     (name.len() <= MAX_NAME).then_some(name)
 }
 
+/// Returns the entries of an ACL response (RFC 4314 §3.6).
+pub(super) fn acl_entries(response: &ImapResponse) -> Option<Vec<AclEntry>> {
+    let ImapResponse::Data(values) = response else { return None };
+    let [word, _, pairs @ ..] = values.as_slice() else { return None };
+    let text =
+        |value: Option<&ImapValue>| value.and_then(ImapValue::text).unwrap_or_default().to_owned();
+    let entry =
+        |pair: &[ImapValue]| AclEntry { identifier: text(pair.first()), rights: text(pair.get(1)) };
+    word.is("ACL").then(|| pairs.chunks(2).map(entry).collect())
+}
+
 impl FolderTree {
-    pub(super) fn new(is_gmail: bool) -> Self {
-        Self { is_gmail, ..Self::default() }
+    pub(super) fn new(server: ServerKind, selected: Namespace) -> Self {
+        Self { server, selected, ..Self::default() }
     }
 
     pub(super) fn handle(&mut self, response: &ImapResponse) -> Result<(), SourceError> {
@@ -82,9 +118,10 @@ impl FolderTree {
         match values.as_slice() {
             [word, kinds @ ..] if word.is("NAMESPACE") => {
                 self.namespaces.clear();
-                for (index, kind) in kinds.iter().enumerate() {
+                let classes = [Namespace::Personal, Namespace::OtherUsers, Namespace::Public];
+                for (class, kind) in classes.into_iter().zip(kinds) {
                     let prefixes = kind.list().iter().filter_map(|it| it.list().first()?.bytes());
-                    self.namespaces.extend(prefixes.take(100).map(|it| (it.to_vec(), index == 0)));
+                    self.namespaces.extend(prefixes.take(100).map(|it| (it.to_vec(), class)));
                 }
             }
             [word, _, _, rest @ ..] if word.is("LSUB") => self.subscribed.extend(name(rest)),
@@ -114,45 +151,116 @@ impl FolderTree {
         Ok(())
     }
 
-    /// Returns the user's personal mail folders.
-    pub(super) fn folders(&self) -> Listing<SourceFolder> {
-        let all = self.listed.iter().filter_map(|(name, listed)| self.folder(name, listed));
-        let mut items: Vec<_> = all.collect();
+    /// Returns the mail folders to import, and notes on what is left out.
+    pub(super) fn folders(&self) -> (Listing<SourceFolder>, Vec<ImportProblem>) {
+        let (mut items, mut notes) = (Vec::new(), self.server_notes());
+        for (name, listed) in &self.listed {
+            if name.is_empty() || listed.has("\\noselect") || listed.has("\\nonexistent") {
+                continue;
+            }
+            match self.folder(name, listed) {
+                Ok(folder) => items.push(folder),
+                Err(reason) => {
+                    notes.extend(reason.map(|it| ImportProblem::new(decode_name(name), it)))
+                }
+            }
+        }
         if !self.listed.contains_key(b"INBOX".as_slice()) {
             items.extend(
                 self.folder(b"INBOX", &ListEntry { attributes: Vec::new(), separator: None }),
             );
         }
-        let problem = (self.unparsed > 0).then(|| ImportProblem {
-            subject: format!("{} folders", self.unparsed),
-            reason: "the server listed them with names that cannot be parsed".into(),
-        });
-        let none = self.listed.is_empty().then(|| ImportProblem {
-            subject: "all folders except INBOX".into(),
-            reason: "the server listed no folders: check the mailbox with a mail client".into(),
-        });
-        Listing { items, problems: problem.or(none).into_iter().collect() }
+        if self.server == ServerKind::Exchange {
+            let exists = |name: &str| items.iter().any(|folder| folder.path == [name]);
+            let names = exchange::non_mail_folders(exists);
+            let reason = "the folder was skipped, because Exchange does not provide events, \
+                contacts, tasks or journal entries over IMAP: export it from Outlook";
+            let skipped = items.extract_if(.., |folder| names.contains(&folder.path[0].as_str()));
+            notes.extend(skipped.map(|folder| ImportProblem::new(folder.path.join("/"), reason)));
+        }
+        (Listing { items, problems: self.problems() }, notes)
     }
 
-    fn folder(&self, name: &[u8], listed: &ListEntry) -> Option<SourceFolder> {
-        // The last two attributes mark virtual folders, whose messages are in other folders.
-        let skipped = ["\\noselect", "\\nonexistent", "\\flagged", "\\important"];
-        let is_view = listed.has("\\all") && !self.is_gmail;
-        if name.is_empty() || is_view || skipped.iter().any(|attribute| listed.has(attribute)) {
-            return None;
+    fn hides_gmail_folder(&self, attributes: &[&str]) -> bool {
+        self.server == ServerKind::Gmail
+            && !self.listed.values().any(|listed| attributes.iter().any(|one| listed.has(one)))
+    }
+
+    fn problems(&self) -> Vec<ImportProblem> {
+        let mut problems = Vec::new();
+        if self.unparsed > 0 {
+            let reason = "the server listed them with names that cannot be parsed";
+            problems.push(ImportProblem::new(format!("{} folders", self.unparsed), reason));
+        } else if self.listed.is_empty() {
+            let reason = "the server listed no folders: check the mailbox with a mail client";
+            problems.push(ImportProblem::new("all folders except INBOX", reason));
         }
+        if self.hides_gmail_folder(&["\\all"]) {
+            let reason = "Gmail hides this folder, so archived messages without a visible label \
+                are missing: enable Show in IMAP for it in Gmail's label settings";
+            problems.push(ImportProblem::new("All Mail", reason));
+        }
+        problems
+    }
+
+    /// Returns notes on data that this kind of server omits or duplicates without any indication.
+    fn server_notes(&self) -> Vec<ImportProblem> {
+        let (subject, reason) = match self.server {
+            ServerKind::Exchange => (
+                "Online Archive",
+                "IMAP cannot reach an archive mailbox. If the user has one, export it as a PST \
+                 file and import that file",
+            ),
+            ServerKind::Zimbra => (
+                "shared folders and saved searches",
+                "Zimbra lists them among the user's own folders, so they are copied into this \
+                 mailbox. Exclude them with `posthouse migration set NAME --exclude FOLDER`",
+            ),
+            _ if self.hides_gmail_folder(&["\\trash"])
+                || self.hides_gmail_folder(&["\\junk", "\\spam"]) =>
+            {
+                ("Trash or Spam", "Gmail hides the folder from IMAP, so it is not imported")
+            }
+            _ => return Vec::new(),
+        };
+        vec![ImportProblem::new(subject, reason)]
+    }
+
+    /// Returns the folder to import. An error has the reason to report for skipping it, if any.
+    fn folder(
+        &self,
+        name: &[u8],
+        listed: &ListEntry,
+    ) -> Result<SourceFolder, Option<&'static str>> {
         let is_inbox = name == b"INBOX";
         let namespaces = self.namespaces.iter().filter(|(prefix, _)| name.starts_with(prefix));
-        let namespace = namespaces.max_by_key(|(prefix, is_personal)| (prefix.len(), *is_personal));
-        let relative = match namespace {
-            _ if is_inbox => name,
-            Some((_, false)) => return None,
-            // Only the prefix of the first personal namespace is removed.
-            Some(namespace) if Some(namespace) == self.namespaces.first() => {
-                name.get(namespace.0.len()..)?
+        let namespace = namespaces
+            .max_by_key(|(prefix, class)| (prefix.len(), *class == Namespace::Personal))
+            .filter(|_| !is_inbox);
+        match namespace.map_or(Namespace::Personal, |(_, class)| *class) {
+            class if class == self.selected => {}
+            _ if self.selected == Namespace::Public => return Err(None),
+            Namespace::Public => {
+                return Err(Some(
+                    "the public folder is not copied into this mailbox: add the account \
+                     public-folders to the migration",
+                ));
             }
-            _ => name,
-        };
+            _ => {
+                return Err(Some(
+                    "the shared folder is not copied into this mailbox: it is migrated with its \
+                     owner",
+                ));
+            }
+        }
+        let is_all = listed.has("\\all") && self.server != ServerKind::Gmail;
+        if is_all || listed.has("\\flagged") || listed.has("\\important") {
+            return Err(Some("the virtual folder was skipped: its messages are in other folders"));
+        }
+        // Only the prefix of the first namespace of its class is removed.
+        let first = self.namespaces.iter().find(|(_, class)| *class == self.selected);
+        let prefix = namespace.filter(|_| namespace == first).map_or(0, |(prefix, _)| prefix.len());
+        let relative = &name[prefix..];
         let relative = decode_name(relative);
         let path = match listed.separator {
             Some(separator) => relative.split(separator).map(str::to_owned).collect(),
@@ -166,7 +274,7 @@ impl FolderTree {
         };
         let subscribed = is_inbox || self.subscribed.is_empty() || self.subscribed.contains(name);
         let key = name.iter().copied().map(char::from).collect();
-        Some(SourceFolder { key, path, role, subscribed, colour: None, description: None })
+        Ok(SourceFolder { key, path, role, subscribed, colour: None, description: None })
     }
 
     /// For Gmail's All Mail folder, returns the labels whose messages are imported with other
@@ -177,13 +285,13 @@ impl FolderTree {
     ) -> Option<HashSet<Vec<u8>>> {
         self.listed
             .get(&key_to_bytes(&folder.key))
-            .filter(|listed| self.is_gmail && listed.has("\\all"))?;
+            .filter(|listed| self.server == ServerKind::Gmail && listed.has("\\all"))?;
         let label = |folder: SourceFolder| match folder.role {
             FolderRole::Inbox => b"\\Inbox".to_vec(),
             FolderRole::Sent => b"\\Sent".to_vec(),
             FolderRole::Drafts => b"\\Draft".to_vec(),
             _ => key_to_bytes(&folder.key),
         };
-        Some(self.folders().items.into_iter().map(label).collect())
+        Some(self.folders().0.items.into_iter().map(label).collect())
     }
 }

@@ -12,6 +12,8 @@ use crate::{FetchResult, ImportProblem, Listing, SourceError, SourceFlags, Sourc
 const MAX_MESSAGES: usize = 5_000_000;
 /// Maximum memory for the keywords of one folder, in bytes.
 const MAX_KEYWORD_BYTES: usize = 128 << 20;
+/// The values of Gmail's setting that limits IMAP folders to their most recent messages.
+const GMAIL_FOLDER_LIMITS: [usize; 4] = [1000, 2000, 5000, 10_000];
 const SYSTEM_FLAGS: [(&str, u8); 5] = [
     ("\\Seen", SourceFlags::SEEN),
     ("\\Answered", SourceFlags::ANSWERED),
@@ -31,6 +33,16 @@ pub(super) struct ExamineResult {
 }
 
 impl ExamineResult {
+    /// Returns a problem if the folder's size suggests that Gmail hides its older messages.
+    pub(super) fn gmail_limit_problem(self) -> Option<ImportProblem> {
+        let count = self.exists.filter(|count| GMAIL_FOLDER_LIMITS.contains(count))?;
+        let reason = format!(
+            "the folder has exactly {count} messages, so Gmail probably hides the older ones: \
+             disable the folder size limit in Gmail's IMAP settings"
+        );
+        Some(ImportProblem::new("older messages", reason))
+    }
+
     pub(super) fn handle(&mut self, response: &ImapResponse) {
         match response {
             ImapResponse::Data(values) if values.get(1).is_some_and(|word| word.is("EXISTS")) => {

@@ -373,6 +373,7 @@ const WORDS: &[&str] = &[
     "FETCH ",
     "LIST ",
     "LSUB ",
+    "ACL ",
     "NAMESPACE ",
     "OK ",
     "NO ",

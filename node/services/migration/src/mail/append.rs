@@ -3,8 +3,7 @@
 use std::collections::HashMap;
 
 use posthouse_cluster::Timestamp;
-use posthouse_import::{FetchResult, SourceItem};
-use posthouse_mime::{Date, Header};
+use posthouse_import::{FetchResult, SourceItem, arrival_time};
 use posthouse_store::{
     FlagChange, Flags, FolderId, Message, NewItem, Refusal, Request, RequestId, Response, Uid,
     UidSet,
@@ -30,6 +29,8 @@ struct PreparedMessage<'a> {
     entry: &'a SourceItem,
     message: Message,
     hash: ShortHash,
+    /// The arrival time, in seconds since the Unix epoch, if the source or the header has it.
+    received: Option<i64>,
 }
 
 /// Determines the outcome of appends that have an intent but no recorded outcome.
@@ -85,12 +86,7 @@ fn prepare(fetched: FetchResult) -> Result<(Message, ShortHash), String> {
 
 impl PreparedMessage<'_> {
     fn item(&self, now: Timestamp) -> NewItem {
-        let header_date = || {
-            let header = Header::parse(&self.message.0);
-            Some(Date::parse(&header.text(&header.all("date").next()?))?.seconds())
-        };
-        let seconds =
-            self.entry.received.or_else(header_date).map(|at| at.clamp(0, 253_402_300_799));
+        let seconds = self.received.map(|at| at.clamp(0, 253_402_300_799));
         let received = seconds.map_or(now, |seconds| Timestamp(seconds.unsigned_abs() * 1000));
         NewItem { message: self.message.clone(), flags: store_flags(self.entry), received }
     }
@@ -120,7 +116,10 @@ impl MailImporter<'_> {
         let (mut moved, mut new) = (Vec::new(), Vec::new());
         for (entry, hashed) in entries.iter().zip(hashed) {
             let prepared = match hashed {
-                Ok((message, hash)) => PreparedMessage { entry, message, hash },
+                Ok((message, hash)) => {
+                    let received = entry.received.or_else(|| arrival_time(&message.0));
+                    PreparedMessage { entry, message, hash, received }
+                }
                 Err(reason) => {
                     self.fail(sync, entry, &reason);
                     continue;
@@ -148,6 +147,13 @@ impl MailImporter<'_> {
                         &display_name(sync.folder),
                         &describe_item(sync.folder, entry),
                         reason,
+                    );
+                }
+                if prepared.received.is_none() {
+                    tracker.report_warning(
+                        &display_name(sync.folder),
+                        &describe_item(sync.folder, entry),
+                        "the message has no date, so the time of the import is its arrival time",
                     );
                 }
                 new.push(prepared);

@@ -77,6 +77,7 @@ impl MailImporter<'_> {
             target: local.id.0,
             is_created,
             subscribed,
+            ..FolderMapping::default()
         };
         self.ledger.record(LedgerRecord::Folder(sync.folder_key, Some(mapping)));
         self.local_folders.insert(local.id.0, local.clone());

@@ -108,6 +108,7 @@ impl ObjectImporter<'_> {
                 target: id,
                 is_created,
                 subscribed: true,
+                ..FolderMapping::default()
             };
             self.ledger.record(LedgerRecord::Folder(sync.folder_key, Some(mapping)));
         }

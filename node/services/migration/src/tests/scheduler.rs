@@ -69,7 +69,7 @@ fn actor() -> Actor {
 }
 
 /// Creates the account that owns the test mailbox.
-async fn create_anna(site: &TestNode) -> Uuid {
+pub(super) async fn create_anna(site: &TestNode) -> Uuid {
     let (id, name, description) = (DomainId(Uuid::new_v4()), "example.test".into(), String::new());
     let domain = Domain { id, name, aliases: Vec::new(), primary: true, description };
     let account = Account {

@@ -1,0 +1,180 @@
+//! Converts the ACL of a source folder to shares. Rights are rounded down to an access level, and
+//! an entry that shares cannot express is reported instead of being applied.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use posthouse_directory::{Account, AccountId, AccountKind, Change, Directory, Share, ShareAccess};
+use posthouse_import::acl::{AclEntry, AclSubject};
+use uuid::Uuid;
+
+use super::{FolderSync, MailImporter};
+use crate::{
+    MigrationJob,
+    context::MigrationRun,
+    ledger::{FolderMapping, LedgerRecord},
+    retry::RetryingSource,
+    scheduler::actor,
+    tracker::display_name,
+};
+
+/// The access levels, each with its name and the rights that it adds to the level before it.
+const LEVELS: [(ShareAccess, &str, &str); 3] = [
+    (ShareAccess::Read, "can view", "lr"),
+    (ShareAccess::Write, "can edit", "swite"),
+    (ShareAccess::Own, "can manage", "kxa"),
+];
+
+/// Returns the highest level for which the entry has all rights, and the name of that level.
+fn access_level(entry: &AclEntry) -> Option<(ShareAccess, &'static str)> {
+    // RFC 4314 §2.1.1 defines the obsolete rights `c` and `d` in terms of the current ones.
+    let rights = entry.rights.replace('c', "kx").replace('d', "te");
+    let levels = LEVELS.iter().take_while(|(.., all)| all.chars().all(|one| rights.contains(one)));
+    levels.last().map(|(access, name, _)| (*access, *name))
+}
+
+/// The local counterpart of an ACL identifier.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Grantee {
+    User(AccountId),
+    /// A group, a domain or all users.
+    Several(AccountId),
+}
+
+/// Finds a group by `name@domain`, which need not be one of its addresses.
+fn group_by_name(directory: &Directory, qualified: &str) -> Option<Uuid> {
+    let (name, domain) = qualified.rsplit_once('@')?;
+    let entries = directory.entries_by_name(directory.domain_by_name(domain)?.id, name);
+    let mut accounts = entries.iter().filter_map(|entry| entry.account());
+    Some(accounts.find(|account| matches!(account.kind, AccountKind::Group(_)))?.id.0)
+}
+
+/// Resolves an identifier. The source names of the migration's users take precedence over local
+/// names, because a user may have been given another name on this server.
+fn resolve(run: &MigrationRun, owner: &Account, entry: &AclEntry) -> Option<Grantee> {
+    let directory = &run.directory;
+    let mut scope = directory.sharee_scope(owner.domain);
+    scope.include_hidden = true;
+    let (name, is_group) = match entry.subject() {
+        AclSubject::Owner => return Some(Grantee::User(owner.id)),
+        AclSubject::Anyone => {
+            return directory.resolve_sharee("anyone", scope).ok().map(Grantee::Several);
+        }
+        AclSubject::Group(name) => (name, true),
+        AclSubject::Name(name) => (name, false),
+    };
+    let domain = directory.domains().into_iter().find(|domain| domain.id == owner.domain)?;
+    let address = if name.contains('@') { name.clone() } else { format!("{name}@{}", domain.name) };
+    let migrated = run.source_logins.get(&name).or_else(|| run.source_logins.get(&address));
+    let known = if is_group { group_by_name(directory, &address) } else { migrated.copied() };
+    let id = directory.resolve_sharee(&known.map_or(address, |id| id.to_string()), scope).ok()?;
+    match directory.account(id) {
+        Some(account) if matches!(account.kind, AccountKind::User(_)) => {
+            (!is_group).then_some(Grantee::User(id))
+        }
+        _ => Some(Grantee::Several(id)),
+    }
+}
+
+/// Returns whether another entry of the ACL may take away what `grantee` is granted. Shares cannot
+/// express such exceptions. In Dovecot, an entry without rights also overrides broader entries.
+fn is_restricted(grantee: Grantee, restrictions: &[&(&AclEntry, Option<Grantee>)]) -> bool {
+    restrictions.iter().any(|(entry, other)| match grantee {
+        Grantee::Several(_) => entry.is_negative() || entry.subject() != AclSubject::Anyone,
+        Grantee::User(_) => {
+            let overrides = entry.is_negative()
+                || ["!$", "group-override="].iter().any(|it| entry.identifier.starts_with(it));
+            overrides && !matches!(other, Some(other @ Grantee::User(_)) if *other != grantee)
+        }
+    })
+}
+
+/// Returns the shares that correspond to an ACL, and reports the result for each entry.
+fn plan_shares(
+    run: &MigrationRun,
+    owner: &Account,
+    sync: &FolderSync<'_>,
+    acl: &[AclEntry],
+) -> BTreeMap<Uuid, ShareAccess> {
+    let mut entries: Vec<_> = acl.iter().map(|entry| (entry, resolve(run, owner, entry))).collect();
+    entries.retain(|(_, grantee)| *grantee != Some(Grantee::User(owner.id)));
+    let is_grant = |entry: &AclEntry| !entry.is_negative() && access_level(entry).is_some();
+    let restrictions: Vec<_> = entries.iter().filter(|(entry, _)| !is_grant(entry)).collect();
+    let (folder, mut shares) = (display_name(sync.folder), BTreeMap::new());
+    for (entry, grantee) in &entries {
+        let what = format!("the permission for {} ({})", entry.identifier, entry.rights);
+        let Some((access, level)) = access_level(entry).filter(|_| !entry.is_negative()) else {
+            run.tracker.report_warning(&folder, &what, "it grants no read access and was skipped");
+            continue;
+        };
+        let reason = match *grantee {
+            None => {
+                "this server has no such user or group: create it, or share the folder manually"
+            }
+            Some(_) if sync.is_merged => {
+                "the folder is merged with another one: share it manually if appropriate"
+            }
+            Some(grantee) if is_restricted(grantee, &restrictions) => {
+                "another entry restricts it, which a share cannot express: share the folder manually"
+            }
+            Some(Grantee::User(id) | Grantee::Several(id)) => {
+                let granted = shares.entry(id.0).or_insert(access);
+                *granted = access.max(*granted);
+                let name = run.directory.sharee_name(id).unwrap_or_default();
+                let result = format!("it becomes the access level \"{level}\" for {name}");
+                run.tracker.report_warning(&folder, &what, &result);
+                continue;
+            }
+        };
+        run.tracker.report_missing(&folder, &what, reason);
+    }
+    shares
+}
+
+impl MailImporter<'_> {
+    /// Applies the changes that the folder's ACL has had since the last run. A share that was
+    /// changed on this server in the meantime is kept.
+    pub(super) async fn sync_permissions(
+        &mut self,
+        source: &mut RetryingSource,
+        sync: &FolderSync<'_>,
+    ) {
+        let run = self.source_run.run;
+        let Some(owner) = run.owner().filter(|_| run.syncs_changes) else { return };
+        let report = |reason: &str| {
+            let reason = format!("they were not migrated: {reason}");
+            run.tracker.report_missing(&display_name(sync.folder), "the permissions", &reason);
+        };
+        let wanted = match source.acl(sync.folder).await {
+            Ok(None) => return,
+            Ok(Some(acl)) if acl.len() > Share::MAX => {
+                return report(&format!("the folder has more than {} entries", Share::MAX));
+            }
+            Ok(Some(acl)) => plan_shares(run, &owner, sync, &acl),
+            Err(error) => return report(&error.to_string()),
+        };
+        let Some(mapping) = self.ledger.folders.get(&sync.folder_key).map(|it| it.mapping.clone())
+        else {
+            return;
+        };
+        let exists = self.mapped_folder(sync.folder_key).is_some();
+        if run.job != MigrationJob::Copy || !exists || mapping.shares == wanted {
+            return;
+        }
+        let current = run.directory.folder_shares(owner.id, mapping.target).into_iter();
+        let current: BTreeMap<_, _> = current.map(|it| (it.grantee.0, it.access)).collect();
+        let grantees: BTreeSet<&Uuid> = mapping.shares.keys().chain(wanted.keys()).collect();
+        let changes: Vec<_> = grantees
+            .into_iter()
+            .filter(|id| current.get(*id) == mapping.shares.get(*id))
+            .filter(|id| current.get(*id) != wanted.get(*id))
+            .map(|id| Share::set(owner.id, mapping.target, AccountId(*id), wanted.get(id).copied()))
+            .collect();
+        if !changes.is_empty()
+            && let Err(error) = run.directory.change(actor(), Change::All(changes)).await
+        {
+            return report(&error.to_string());
+        }
+        let mapping = FolderMapping { shares: wanted, ..mapping };
+        self.ledger.record(LedgerRecord::Folder(sync.folder_key, Some(mapping)));
+    }
+}
