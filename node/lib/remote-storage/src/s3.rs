@@ -1,13 +1,16 @@
 //! Storage in an S3-compatible bucket.
 
+mod listing;
+
 use std::time::Duration;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use md5::{Digest, Md5};
 use posthouse_net::xml::Element;
-use rusty_s3::{Bucket, Credentials, S3Action, actions::ListObjectsV2};
+use rusty_s3::{Bucket, Credentials, S3Action};
 
+use self::listing::ListingPage;
 use crate::{
     RemoteStorage, Result, StorageEntry, StorageEntryKind, StorageError, StorageErrorKind,
     async_trait,
@@ -50,6 +53,8 @@ fn response_error(subject: &str, response: &Response<Bytes>) -> StorageError {
         (404 | 408 | 429 | 500..=599, _) | (_, "RequestTimeout" | "BadDigest") => {
             StorageErrorKind::Unavailable
         }
+        // The object was moved to an archive storage class. The credentials are not at fault.
+        (403, "InvalidObjectState") => StorageErrorKind::Failed,
         (401 | 403, _) => StorageErrorKind::AccessDenied,
         (300..=400, _) => StorageErrorKind::Invalid,
         _ => StorageErrorKind::Failed,
@@ -60,6 +65,18 @@ fn response_error(subject: &str, response: &Response<Bytes>) -> StorageError {
     let region = region.map(|region| format!(" (the bucket is in {region})")).unwrap_or_default();
     let description = format!("{subject}: {} {code} {message}{region}", response.status().as_u16());
     kind.error(paths::display_path(description.trim_end()))
+}
+
+/// Replaces the full key of a listed entry with its name in the folder `prefix`.
+fn relative_to(prefix: &str, entry: StorageEntry) -> Result<StorageEntry> {
+    let key = &entry.name;
+    let name = key.strip_prefix(prefix).ok_or_else(|| {
+        let key = paths::display_path(&key[..key.floor_char_boundary(200)]);
+        StorageErrorKind::Failed
+            .error(format!("the listing of {prefix} contains the unrelated key {key}"))
+    })?;
+    let folder = name.strip_suffix('/').filter(|_| entry.kind == StorageEntryKind::Folder);
+    Ok(StorageEntry { name: folder.unwrap_or(name).to_owned(), ..entry })
 }
 
 impl S3Storage {
@@ -134,29 +151,15 @@ impl RemoteStorage for S3Storage {
                     _ => error,
                 });
             }
-            let page = ListObjectsV2::parse_response(&String::from_utf8_lossy(response.body()))
-                .map_err(|error| {
+            let page =
+                ListingPage::parse(&String::from_utf8_lossy(response.body())).map_err(|error| {
                     StorageErrorKind::Failed
                         .error(format!("the response is not a valid S3 object listing: {error}"))
                 })?;
-            let keys = page.contents.iter().map(|file| &file.key);
-            let mut keys = keys.chain(page.common_prefixes.iter().map(|below| &below.prefix));
-            if let Some(key) = keys.find(|key| !key.starts_with(&prefix)) {
-                let key = paths::display_path(&key[..key.floor_char_boundary(200)]);
-                return Err(StorageErrorKind::Failed
-                    .error(format!("the listing of {prefix} contains the unrelated key {key}")));
+            for entry in page.entries {
+                all.push(relative_to(&prefix, entry)?);
             }
-            let own = |key: &str| key.strip_prefix(&prefix).unwrap_or_default().to_owned();
-            all.extend(page.contents.iter().map(|file| {
-                let at = file.last_modified.as_ref().and_then(|at| at.parse().ok());
-                let (size, modified) = (file.size.unwrap_or(0), at.map(jiff::Timestamp::as_second));
-                StorageEntry { name: own(&file.key), kind: StorageEntryKind::File, size, modified }
-            }));
-            all.extend(page.common_prefixes.iter().map(|below| {
-                let name = own(below.prefix.strip_suffix('/').unwrap_or(&below.prefix));
-                StorageEntry { name, kind: StorageEntryKind::Folder, size: 0, modified: None }
-            }));
-            match page.next_continuation_token {
+            match page.continuation_token {
                 None if all.is_empty() && !folder.is_empty() => {
                     return Err(StorageErrorKind::NotFound
                         .error(format!("{}/ does not exist", paths::display_path(folder))));
@@ -232,9 +235,10 @@ mod tests {
     };
 
     use super::*;
+    use crate::guarded::GuardedStorage;
 
-    /// Lists a folder on a mock server that sends the given responses.
-    async fn list_with_responses(folder: &str, responses: Vec<(u16, String)>) -> Result<usize> {
+    /// Opens a bucket on a mock server that sends the given responses.
+    async fn mock_storage(responses: Vec<(u16, String)>) -> S3Storage {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         tokio::spawn(async move {
@@ -246,9 +250,59 @@ mod tests {
             }
         });
         let bucket = Bucket::new(url, rusty_s3::UrlStyle::Path, "bucket", "here").unwrap();
-        let storage =
-            S3Storage::new(bucket, Credentials::new("key", "secret"), String::new(), None)?;
-        Ok(storage.list(folder).await?.len())
+        S3Storage::new(bucket, Credentials::new("key", "secret"), String::new(), None).unwrap()
+    }
+
+    async fn list_with_responses(folder: &str, responses: Vec<(u16, String)>) -> Result<usize> {
+        Ok(mock_storage(responses).await.list(folder).await?.len())
+    }
+
+    #[tokio::test]
+    async fn listings_of_compatible_servers_are_read() {
+        let google = " xmlns='http://doc.s3.amazonaws.com/2006-03-01'";
+        let amazon = " xmlns='http://s3.amazonaws.com/doc/2006-03-01/'";
+        for (namespace, in_object, in_page) in [
+            (google, "<Generation>17</Generation><MetaGeneration>1</MetaGeneration>", ""),
+            ("", "", ""),
+            (" xmlns='http://s3.amazonaws.com/doc/2006-03-01'", "", ""),
+            (amazon, "<Owner><DisplayName>backup</DisplayName></Owner>", ""),
+            (amazon, "", "<MaxKeys>100000</MaxKeys><CommonPrefixes/>"),
+        ] {
+            let page = |content: &str| {
+                let root = format!("<?xml version='1.0'?>\n<ListBucketResult{namespace}>");
+                let rest = format!("{in_page}<EncodingType>url</EncodingType>");
+                (200, format!("{root}{content}{rest}</ListBucketResult>"))
+            };
+            let more = |token: &str| {
+                let token = format!("<NextContinuationToken>{token}</NextContinuationToken>");
+                format!("<IsTruncated>true</IsTruncated>{token}")
+            };
+            let object = format!(
+                "<Contents><Key>a/b+c%2Bd</Key><Size>7</Size>{in_object}\
+                 <LastModified>1970-01-01T00:01:00.000Z</LastModified></Contents>"
+            );
+            let responses = vec![
+                page(&(object + &more("1"))),
+                // A truncated page can be empty, for example after many delete markers.
+                page(&more("2")),
+                page("<CommonPrefixes><Prefix>a/e%20f/</Prefix></CommonPrefixes>"),
+            ];
+            let listed = mock_storage(responses).await.list("a").await.unwrap();
+            let listed: Vec<_> =
+                listed.iter().map(|it| (&*it.name, it.kind, it.size, it.modified)).collect();
+            let file = ("b c+d", StorageEntryKind::File, 7, Some(60));
+            assert_eq!(listed, [file, ("e f", StorageEntryKind::Folder, 0, None)], "{namespace}");
+        }
+    }
+
+    #[tokio::test]
+    async fn object_errors_are_classified() {
+        let error = |status, code| vec![(status, format!("<Error><Code>{code}</Code></Error>"))];
+        let archived = mock_storage(error(403, "InvalidObjectState")).await;
+        assert_eq!(archived.read("a", 9).await.unwrap_err().kind, StorageErrorKind::Failed);
+        // Unlike Amazon S3, Google Cloud Storage refuses to delete a missing object.
+        let backend = mock_storage(error(404, "NoSuchKey")).await;
+        assert_eq!(GuardedStorage { backend, name: String::new() }.remove("a").await, Ok(()));
     }
 
     #[tokio::test]
@@ -263,6 +317,7 @@ mod tests {
         for (folder, responses) in [
             ("a", vec![first(), none()]),
             ("", vec![none()]),
+            ("", vec![(200, "<ListAllMyBucketsResult/>".to_owned())]),
             ("a", vec![page("a/1", "<IsTruncated>true</IsTruncated>")]),
             // The key is URL-encoded, but the response does not declare the encoding.
             ("a", vec![page("a%2F1", "")]),
