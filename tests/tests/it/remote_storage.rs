@@ -217,6 +217,32 @@ fn smb_backend_works_with_samba() {
 }
 
 #[test]
+fn smb_backend_encrypts_when_samba_requires_it() {
+    run_isolated(async |lab: &Path| {
+        let mut server = StorageServer::new("smb", lab);
+        let cases = [
+            ("encrypted", ""),
+            ("backups", "server smb encrypt = required"),
+            ("encrypted", "server max protocol = SMB3_02"),
+            // A share without encryption must stay usable if there is no common cipher.
+            ("backups", "server smb3 encryption algorithms = AES-256-GCM"),
+        ];
+        for (number, (share, global)) in cases.into_iter().enumerate() {
+            fs::write(lab.join("smb-global.conf"), format!("{global}\n")).unwrap();
+            let location = to_location(
+                &json!({"kind": "smb", "host": "localhost", "share": share, "path": number.to_string(), "user": "root"}),
+            );
+            server.start(&location).await;
+            let (storage, content) = (location.open(SECRET).unwrap(), vec![7; 100_000]);
+            assert_eq!(storage.put("a/file", content.clone().into()).await, Ok(()), "{global}");
+            assert!(storage.read("a/file", 1 << 20).await.unwrap() == content, "{global}");
+            assert_eq!(names(&*storage, "a").await, ["file"], "{global}");
+            server.stop().await;
+        }
+    });
+}
+
+#[test]
 fn nfs_backend_works_with_ganesha() {
     run_isolated(async |lab: &Path| {
         let mut server = StorageServer::new("nfs", lab);

@@ -1,14 +1,21 @@
 //! Storage on an SMB 2 or 3 share.
 
-use std::time::UNIX_EPOCH;
+mod negotiate;
+
+use std::{sync::Arc, time::UNIX_EPOCH};
 
 use bytes::Bytes;
-use smb2::{ClientConfig, ErrorKind, RenameOptions, SmbClient, Tree};
+use smb2::{
+    ErrorKind, RenameOptions, Session, Tree,
+    client::{Cipher, connection::Connection},
+    msg::flush::FlushRequest,
+    types::{Command, FileId, status::NtStatus},
+};
 use zeroize::Zeroizing;
 
 use crate::{
     RemoteStorage, Result, StorageEntry, StorageEntryKind, StorageError, StorageErrorKind,
-    async_trait, net, paths, pool::ConnectionPool,
+    async_trait, paths, pool::ConnectionPool,
 };
 
 /// NTSTATUS codes (MS-ERREF §2.3.1) for which the library has no error kind.
@@ -26,9 +33,11 @@ pub(crate) struct SmbStorage {
     pub(crate) pool: ConnectionPool<SmbConnection>,
 }
 
+/// A session on one share. DFS referrals are not followed, so that the password is used only with
+/// the configured server.
 pub(crate) struct SmbConnection {
-    client: SmbClient,
-    tree: Tree,
+    client: Connection,
+    tree: Arc<Tree>,
 }
 
 fn map_error(subject: &str, error: &smb2::Error) -> StorageError {
@@ -52,6 +61,18 @@ fn map_error(subject: &str, error: &smb2::Error) -> StorageError {
     kind.error(format!("{}: {error}", paths::display_path(subject)))
 }
 
+/// Encrypts all further messages, for a share that requests it.
+fn start_encryption(client: &mut Connection, session: &Session) -> Result<()> {
+    let keys = session.encryption_key.clone().zip(session.decryption_key.clone());
+    let (encryption_key, decryption_key) = keys.ok_or_else(|| {
+        StorageErrorKind::Failed.error("the share requires encryption, which needs SMB 3")
+    })?;
+    // SMB 3.0 does not negotiate a cipher, because it has only one.
+    let cipher = client.params().and_then(|params| params.cipher).unwrap_or(Cipher::Aes128Ccm);
+    client.activate_encryption(encryption_key, decryption_key, cipher);
+    Ok(())
+}
+
 impl SmbStorage {
     async fn connection(&self) -> Result<SmbConnection> {
         if let Some(connection) = self.pool.take() {
@@ -59,32 +80,26 @@ impl SmbStorage {
         }
         let (domain, user) = self.user.split_once('\\').unwrap_or(("", &self.user));
         let host = self.host.trim_matches(['[', ']']);
-        let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
-        let config = ClientConfig {
-            addr: format!("{host}:{}", self.port),
-            timeout: net::CONNECT_TIMEOUT,
-            username: user.to_owned(),
-            password: self.password.to_string(),
-            domain: domain.to_owned(),
-            compression: false,
-            // DFS is disabled so that the password is used only with the configured server.
-            dfs_enabled: false,
-            ..ClientConfig::default()
-        };
-        let mut client =
-            SmbClient::connect(config).await.map_err(|e| map_error("SMB login", &e))?;
-        let tree = client.connect_share(&self.share).await.map_err(|error| match error.kind() {
+        let login_error = |error| map_error("SMB login", &error);
+        let mut client = negotiate::connect(host, self.port).await.map_err(login_error)?;
+        let session = Session::setup(&mut client, user, &self.password, domain).await;
+        let session = session.map_err(login_error)?;
+        let tree = Tree::connect(&mut client, &self.share).await;
+        let tree = tree.map_err(|error| match error.kind() {
             // `NotFound` is avoided because callers would take it to refer to the file.
             ErrorKind::NotFound => {
                 StorageErrorKind::Unavailable.error("the share does not exist on the server")
             }
             ErrorKind::AccessDenied => StorageErrorKind::AccessDenied.error(
-                "the user has no access to the share, or the share requires encryption that was \
-                 not negotiated",
+                "the user has no access to the share, or the share requires a cipher other than \
+                 AES-128",
             ),
             _ => map_error("the share", &error),
         })?;
-        Ok(SmbConnection { client, tree })
+        if tree.encrypt_data && !client.should_encrypt() {
+            start_encryption(&mut client, &session)?;
+        }
+        Ok(SmbConnection { client, tree: Arc::new(tree) })
     }
 
     fn path(&self, path: &str) -> String {
@@ -94,7 +109,7 @@ impl SmbStorage {
 
 impl SmbConnection {
     async fn read(&mut self, path: &str, offset: u64, length: u64) -> smb2::Result<Vec<u8>> {
-        let file = self.client.open_file_reader(&self.tree, path).await?;
+        let file = self.tree.open_file_reader(self.client.clone(), path).await?;
         let content = file.read_at(offset, length).await;
         file.close().await?;
         content
@@ -106,8 +121,8 @@ impl SmbConnection {
             at = paths::join(&at, name);
             // Existence is checked first, because the user may not be allowed to create directories
             // above the storage root.
-            if self.client.stat(&mut self.tree, &at).await.is_err()
-                && let Err(error) = self.client.create_directory(&self.tree, &at).await
+            if self.tree.stat(&mut self.client, &at).await.is_err()
+                && let Err(error) = self.tree.create_directory(&mut self.client, &at).await
                 && error.kind() != ErrorKind::AlreadyExists
             {
                 return Err(error);
@@ -119,14 +134,14 @@ impl SmbConnection {
     async fn put(&mut self, path: &str, content: &[u8]) -> smb2::Result<()> {
         let folder = paths::split(path).0;
         let temporary = paths::join(folder, &paths::temporary_name());
-        let mut file = match self.client.create_file_writer_exclusive(&self.tree, &temporary).await
-        {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                self.create_dirs(folder).await?;
-                self.client.create_file_writer_exclusive(&self.tree, &temporary).await?
-            }
-            file => file?,
-        };
+        let mut file =
+            match self.tree.create_file_writer_exclusive(self.client.clone(), &temporary).await {
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    self.create_dirs(folder).await?;
+                    self.tree.create_file_writer_exclusive(self.client.clone(), &temporary).await?
+                }
+                file => file?,
+            };
         let mut written = file.write_chunk(content).await;
         if written.is_ok() {
             written = file.flush_checkpoint().await.map(drop);
@@ -136,17 +151,26 @@ impl SmbConnection {
         let mut done = written.and(closed).map(drop);
         if done.is_ok() {
             let replace = RenameOptions::new().replace_if_exists(true);
-            done = self.client.rename_with(&self.tree, &temporary, path, replace).await;
+            done = self.tree.rename_with(&mut self.client, &temporary, path, replace).await;
         }
         if done.is_err() {
-            let _ = self.client.delete_file(&self.tree, &temporary).await;
+            let _ = self.tree.delete_file(&mut self.client, &temporary).await;
             return done;
         }
         // SMB cannot flush a directory to make the rename durable. The file is flushed under its
         // new name instead, which also commits the file system's journal.
-        let (file, _) = self.tree.open_file_readwrite(self.client.connection_mut(), path).await?;
-        let flushed = self.client.flush_file(&self.tree, file).await;
-        flushed.and(self.tree.close_handle(self.client.connection_mut(), file).await)
+        let (file, _) = self.tree.open_file_readwrite(&mut self.client, path).await?;
+        let flushed = self.flush(file).await;
+        flushed.and(self.tree.close_handle(&mut self.client, file).await)
+    }
+
+    async fn flush(&mut self, file_id: FileId) -> smb2::Result<()> {
+        let (command, request) = (Command::Flush, FlushRequest { file_id });
+        let response = self.client.execute(command, &request, Some(self.tree.tree_id)).await?;
+        match response.header.status {
+            NtStatus::SUCCESS => Ok(()),
+            status => Err(smb2::Error::Protocol { status, command }),
+        }
     }
 }
 
@@ -170,8 +194,8 @@ impl RemoteStorage for SmbStorage {
     async fn list(&self, folder: &str) -> Result<Vec<StorageEntry>> {
         let mut connection = self.connection().await?;
         let done = match connection
-            .client
-            .list_directory(&mut connection.tree, &self.path(folder))
+            .tree
+            .list_directory(&mut connection.client, &self.path(folder))
             .await
         {
             Ok(found) => Ok(found.into_iter().map(entry).collect()),
@@ -198,7 +222,7 @@ impl RemoteStorage for SmbStorage {
 
     async fn remove(&self, path: &str) -> Result<()> {
         let mut connection = self.connection().await?;
-        let done = connection.client.delete_file(&connection.tree, &self.path(path)).await;
+        let done = connection.tree.delete_file(&mut connection.client, &self.path(path)).await;
         self.pool.release(connection, done.map_err(|error| map_error(path, &error)))
     }
 }
