@@ -190,16 +190,22 @@ fn issue(folder: &Path, files: (&str, &str), host: &str, extra_names: &[String])
     let now = OffsetDateTime::now_utc();
     params.not_before = now - Duration::days(1);
     params.not_after = now + Duration::days(LEAF_VALIDITY_DAYS);
-    let key = match files {
-        // The RSA key is reused because generating one is slow.
-        NODE_CERT_RSA => KeyPair::from_pem(&fs::read_to_string(folder.join(NODE_CERT_RSA.1))?)?,
-        _ => KeyPair::generate()?,
+    // The key is kept so that published TLSA records stay valid.
+    let key_path = folder.join(files.1);
+    let key = match read_key(&key_path) {
+        Err(_) if files != NODE_CERT_RSA => {
+            let key = KeyPair::generate()?;
+            write_file(&key_path, key.serialize_pem().as_bytes(), true)?;
+            key
+        }
+        key => key?,
     };
     let certificate = params.signed_by(&key, &issuer)?;
-    if files != NODE_CERT_RSA {
-        write_file(&folder.join(files.1), key.serialize_pem().as_bytes(), true)?;
-    }
     write_file(&folder.join(files.0), certificate.pem().as_bytes(), false)
+}
+
+fn read_key(path: &Path) -> Result<KeyPair> {
+    Ok(KeyPair::from_pem(&Zeroizing::new(fs::read_to_string(path)?))?)
 }
 
 fn load_or_create_ca(folder: &Path) -> Result<Issuer<'static, KeyPair>> {
@@ -231,6 +237,17 @@ mod tests {
         let first = prepare(folder.path(), "mail.example.test").unwrap().end_point();
         assert_eq!(prepare(folder.path(), "mail.example.test").unwrap().end_point(), first);
         assert_ne!(prepare(folder.path(), "mx.example.test").unwrap().end_point(), first);
+    }
+
+    #[test]
+    fn reissued_certificate_keeps_its_key_unless_the_key_is_damaged() {
+        let folder = tempfile::tempdir().unwrap();
+        let issue_for = |host| prepare(folder.path(), host).unwrap().certificate_info().unwrap();
+        let (first, second) = (issue_for("a.example.test"), issue_for("b.example.test"));
+        assert_ne!(second.fingerprint, first.fingerprint);
+        assert_eq!(second.spki_hash, first.spki_hash);
+        fs::write(folder.path().join(NODE_CERT.1), "damaged").unwrap();
+        assert_ne!(issue_for("c.example.test").spki_hash, first.spki_hash);
     }
 
     #[test]

@@ -2,9 +2,12 @@
 //! to the CA's challenges. All nodes then install the certificate in the same way as one that an
 //! administrator uploads.
 
+#[cfg(test)]
+mod ca_tests;
 pub(super) mod challenges;
 mod http;
 mod order;
+mod renewal;
 #[cfg(test)]
 mod tests;
 
@@ -18,7 +21,9 @@ use posthouse_directory::{Actor, key};
 use posthouse_jobs::{Job, Leadership};
 use posthouse_provisioning::NodeState;
 
+use http::AcmeHttpClient;
 use order::{AcmeConfig, AcmeError, ChallengePublisher};
+use renewal::{Renewal, RenewalInfo};
 
 /// The interval at which the need for a certificate is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -38,8 +43,9 @@ pub(super) async fn run(parts: NodeState) {
     let job = Job::every(CHECK_INTERVAL, &parts.env);
     let mut job = job.only_on_leader(Leadership::WithLease, &parts.directory, parts.node);
     let manager = AcmeManager { parts, propagation_delay: CHALLENGE_PROPAGATION_DELAY };
+    let mut renewal_info = RenewalInfo::default();
     while job.next_run().await {
-        manager.order_if_due().await;
+        manager.order_if_due(&mut renewal_info).await;
     }
 }
 
@@ -50,19 +56,21 @@ struct AcmeManager {
 
 impl AcmeManager {
     /// Orders a certificate if one is needed and an attempt is due.
-    async fn order_if_due(&self) {
+    async fn order_if_due(&self, renewal_info: &mut RenewalInfo) {
         let directory = &self.parts.directory;
         if !directory.flag(key::ACME) {
             return;
         }
         let config = self.current_config();
-        let stored = self.parts.auth.secret(ACME_STATE_SECRET);
-        let mut state = stored.map(|bytes| AcmeState::from_bytes(&bytes)).unwrap_or_default();
-        let now = self.parts.env.clock.now();
         let sealed = directory.secret(SERVER_CERTIFICATE_SECRET);
         let current = self.parts.auth.secret(SERVER_CERTIFICATE_SECRET);
         let current = current.and_then(|bytes| KeyPair::from_bytes(&bytes).ok());
-        let needed = !config.names.is_empty() && needs_certificate(current.as_ref(), &config, now);
+        let requested = self.requested_renewal(&config, current.as_ref(), renewal_info).await;
+        let stored = self.parts.auth.secret(ACME_STATE_SECRET);
+        let mut state = stored.map(|bytes| AcmeState::from_bytes(&bytes)).unwrap_or_default();
+        let now = self.parts.env.clock.now();
+        let needed = !config.names.is_empty()
+            && (requested >= Renewal::Due || needs_certificate(current.as_ref(), &config, now));
         if !(needed || order::contact_changed(&config, &state))
             || !is_attempt_due(&state, &config, now)
         {
@@ -77,7 +85,9 @@ impl AcmeManager {
             return;
         }
         let (pair, mut failure) = match needed {
-            true => self.order_with_fallback(&config, current.as_ref(), &mut state).await,
+            true => {
+                self.order_with_fallback(&config, current.as_ref(), requested, &mut state).await
+            }
             false => (None, None),
         };
         if failure.is_none() && order::contact_changed(&config, &state) {
@@ -91,7 +101,10 @@ impl AcmeManager {
             return;
         }
         match failure {
-            Some(failure) => self.record_failure(&failure, &mut state),
+            Some(failure) => {
+                let backoff = retry_delay(state.failures, current.as_ref());
+                self.record_failure(&failure, backoff, &mut state);
+            }
             None => {
                 (state.failures, state.next) = (0, 0);
                 state.problem.clear();
@@ -102,23 +115,59 @@ impl AcmeManager {
         }
     }
 
-    /// Orders a certificate. If that fails and the current certificate is due for renewal, orders
-    /// one for only the names that the current certificate covers. A new name that does not resolve
-    /// to the cluster yet must not prevent renewal of the others.
+    /// Returns how urgently the CA wants the current certificate to be renewed.
+    async fn requested_renewal(
+        &self,
+        config: &AcmeConfig,
+        current: Option<&KeyPair>,
+        info: &mut RenewalInfo,
+    ) -> Renewal {
+        let Some((pair, parsed)) = current.zip(parse_if_from_ca(current, config)) else {
+            return Renewal::NotDue;
+        };
+        let now = self.parts.env.clock.now();
+        if info.is_stale(&parsed, now)
+            && let Ok(https) = AcmeHttpClient::new(&config.ca_pem)
+            && let Err(error) =
+                info.refresh(&https, &config.directory, &pair.certificate, now).await
+        {
+            tracing::warn!(target: "warning", "cannot fetch ACME renewal information: {error:#}");
+        }
+        info.renewal(now)
+    }
+
+    /// Orders a certificate. One failed authorization invalidates a whole order (RFC 8555 §7.1.6),
+    /// so the order is repeated without the failing names where [`fallback_names`] allows it. The
+    /// first error is returned even if a later order succeeds, because names are still missing.
     async fn order_with_fallback(
         &self,
         config: &AcmeConfig,
         current: Option<&KeyPair>,
+        requested: Renewal,
         state: &mut AcmeState,
     ) -> (Option<KeyPair>, Option<AcmeError>) {
-        let failure = match self.order(config, state).await {
-            Ok(pair) => return (Some(pair), None),
-            Err(failure) => failure,
-        };
-        let fallback = fallback_config(current, config, self.parts.env.clock.now());
-        match fallback.filter(|_| failure.retry_after.is_zero() && !state.asks_consent) {
-            Some(fallback) => (self.order(&fallback, state).await.ok(), Some(failure)),
-            None => (None, Some(failure)),
+        let (mut config, mut first_failure) = (config.clone(), None);
+        // The CA may report only the first of several failing names. Every round removes a name.
+        loop {
+            let failure = match self.order(&config, current, state).await {
+                Ok(pair) => return (Some(pair), first_failure),
+                Err(failure) => failure,
+            };
+            if !failure.retry_after.is_zero() || state.asks_consent {
+                return (None, Some(failure));
+            }
+            let names = current.and_then(parse).and_then(|parsed| {
+                let renewal = Renewal::by_lifetime(&parsed, self.parts.env.clock.now());
+                fallback_names(
+                    &parsed,
+                    renewal.max(requested),
+                    &config.names,
+                    &failure.failed_names,
+                )
+            });
+            first_failure.get_or_insert(failure);
+            let Some(names) = names else { return (None, first_failure) };
+            config.names = names;
         }
     }
 
@@ -126,12 +175,13 @@ impl AcmeManager {
     async fn order(
         &self,
         config: &AcmeConfig,
+        current: Option<&KeyPair>,
         state: &mut AcmeState,
     ) -> Result<KeyPair, AcmeError> {
-        let pair = order::order(config, state, self).await?;
+        let pair = order::order(config, current, state, self).await?;
         match certificate_problem(&pair, config, self.parts.env.clock.now()) {
             None => Ok(pair),
-            Some(problem) => Err(AcmeError { problem, retry_after: Duration::ZERO }),
+            Some(problem) => Err(AcmeError { problem, ..AcmeError::default() }),
         }
     }
 
@@ -153,8 +203,8 @@ impl AcmeManager {
         Ok(())
     }
 
-    fn record_failure(&self, failure: &AcmeError, state: &mut AcmeState) {
-        let delay = BACKOFF.delay(state.failures).max(failure.retry_after);
+    fn record_failure(&self, failure: &AcmeError, backoff: Duration, state: &mut AcmeState) {
+        let delay = backoff.max(failure.retry_after);
         state.failures = state.failures.saturating_add(1);
         state.next = self.parts.env.clock.now().after(delay).0;
         tracing::warn!(target: "warning", minutes = delay.as_secs() / 60,
@@ -178,17 +228,25 @@ impl AcmeManager {
     }
 }
 
-/// Parses the shared certificate if it was ordered from the configured CA.
-fn parse_if_from_ca(current: Option<&KeyPair>, config: &AcmeConfig) -> Option<CertificateInfo> {
-    let from_ca = current.filter(|pair| pair.ordered.as_ref() == Some(&config.directory));
-    from_ca.and_then(|pair| CertificateInfo::from_pem(pair.certificate.as_bytes()).ok())
+fn parse(pair: &KeyPair) -> Option<CertificateInfo> {
+    CertificateInfo::from_pem(pair.certificate.as_bytes()).ok()
 }
 
-/// Returns whether the certificate is in the last third of its validity period.
+/// Parses the shared certificate if it was ordered from the configured CA.
+fn parse_if_from_ca(current: Option<&KeyPair>, config: &AcmeConfig) -> Option<CertificateInfo> {
+    current.filter(|pair| pair.ordered.as_ref() == Some(&config.directory)).and_then(parse)
+}
+
 fn is_due_for_renewal(parsed: &CertificateInfo, now: Timestamp) -> bool {
-    let (begin, end) = parsed.validity;
-    let left = end - (now.0 / 1000) as i64;
-    left * 3 < end - begin
+    Renewal::by_lifetime(parsed, now) >= Renewal::Due
+}
+
+/// Returns the backoff after a failure. It is shortened for a short-lived certificate, so that
+/// several attempts fall into the last sixth of its lifetime.
+fn retry_delay(failures: u32, current: Option<&KeyPair>) -> Duration {
+    let validity = current.and_then(parse).map(|parsed| parsed.validity);
+    let lifetime = validity.and_then(|(begin, end)| u64::try_from(end - begin).ok());
+    BACKOFF.delay(failures).min(Duration::from_secs(lifetime.unwrap_or(u64::MAX) / 24))
 }
 
 /// Returns whether the shared certificate is missing, is not from the configured CA, lacks a name
@@ -198,19 +256,27 @@ fn needs_certificate(current: Option<&KeyPair>, config: &AcmeConfig, now: Timest
     is_due_for_renewal(&parsed, now) || !config.names.iter().all(|name| parsed.matches_host(name))
 }
 
-/// Returns the configuration reduced to the names that the current certificate covers, if that
-/// certificate is due for renewal and lacks some names.
-fn fallback_config(
-    current: Option<&KeyPair>,
-    config: &AcmeConfig,
-    now: Timestamp,
-) -> Option<AcmeConfig> {
-    let parsed =
-        parse_if_from_ca(current, config).filter(|parsed| is_due_for_renewal(parsed, now))?;
-    let names: Vec<_> =
-        config.names.iter().filter(|name| parsed.matches_host(name)).cloned().collect();
-    let helps = !names.is_empty() && names.len() < config.names.len();
-    helps.then(|| AcmeConfig { names, ..config.clone() })
+/// Returns the names for another order after an order for `ordered` has failed, or `None` if a
+/// certificate with fewer names would be no better than the current one.
+fn fallback_names(
+    current: &CertificateInfo,
+    renewal: Renewal,
+    ordered: &[String],
+    failed: &[String],
+) -> Option<Vec<String>> {
+    let is_covered = |name: &String| current.matches_host(name);
+    let (omitted, names): (Vec<_>, Vec<_>) =
+        ordered.iter().cloned().partition(|name| match failed {
+            // If the CA blames no name, the new names are the likely cause.
+            [] => !is_covered(name),
+            failed => failed.iter().any(|other| other.eq_ignore_ascii_case(name)),
+        });
+    let is_better = match omitted.iter().any(is_covered) {
+        // A brief outage must not remove a name that clients are using.
+        true => renewal == Renewal::Overdue,
+        false => renewal >= Renewal::Due || !names.iter().all(is_covered),
+    };
+    (is_better && !omitted.is_empty() && !names.is_empty()).then_some(names)
 }
 
 /// Returns why a newly issued certificate is unusable, with advice for the administrator.

@@ -3,13 +3,14 @@
 
 use std::{
     fs,
-    net::{TcpListener, TcpStream},
+    net::{SocketAddr, TcpListener, TcpStream},
     path::Path,
     process::{Child, Command, Stdio},
     time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
+use posthouse_auth::CertificateInfo;
 use posthouse_tests::{
     cluster::{TestCluster, wait},
     wire::free_dns_address,
@@ -38,9 +39,29 @@ fn free_port() -> Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
-/// Starts a CA that validates challenges on `tls_port`. Returns its processes and its directory
-/// URL.
-fn start_pebble(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
+/// Starts a DNS server that resolves names in example.test to this machine, except that the `lost`
+/// names resolve to an address without a listener.
+fn start_dns(address: SocketAddr, lost: &[&str]) -> Result<Daemon> {
+    let port = format!("--port={}", address.port());
+    let dnsmasq = Command::new("dnsmasq")
+        .args(["--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts"])
+        .args(["--bind-interfaces", "--listen-address=127.0.0.1", "--pid-file=", &port])
+        .arg("--address=/example.test/127.0.0.1")
+        .args(lost.iter().map(|name| format!("--address=/{name}/127.0.0.99")))
+        .stdin(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
+    Ok(Daemon(dnsmasq))
+}
+
+/// Starts a CA that validates challenges on `tls_port` and issues certificates that are valid for
+/// `lifetime`. Returns its process and its directory URL.
+fn start_pebble(
+    folder: &Path,
+    dns: SocketAddr,
+    tls_port: u16,
+    lifetime: Duration,
+) -> Result<(Daemon, String)> {
     let path = |name: &str| folder.join(name).display().to_string();
     let (certificate, key) = (path("ca.pem"), path("ca.key"));
     run(
@@ -67,17 +88,6 @@ fn start_pebble(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
             &certificate,
         ],
     )?;
-    // Node names resolve to this machine, and lost.example.test to an address without a listener.
-    let dns = free_dns_address()?;
-    let port = format!("--port={}", dns.port());
-    let dnsmasq = Command::new("dnsmasq")
-        .args(["--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts"])
-        .args(["--bind-interfaces", "--listen-address=127.0.0.1", "--pid-file=", &port])
-        .args(["--address=/example.test/127.0.0.1", "--address=/lost.example.test/127.0.0.99"])
-        .stdin(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()?;
-    let dnsmasq = Daemon(dnsmasq);
     let (listen, management) = (free_port()?, free_port()?);
     let config = serde_json::json!({ "pebble": {
         "listenAddress": format!("127.0.0.1:{listen}"),
@@ -86,6 +96,7 @@ fn start_pebble(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
         "privateKey": key,
         "httpPort": 1,
         "tlsPort": tls_port,
+        "certificateValidityPeriod": lifetime.as_secs(),
         "ocspResponderURL": "",
         "externalAccountBindingRequired": false,
     }});
@@ -94,6 +105,7 @@ fn start_pebble(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
     let pebble = Command::new("pebble")
         .args(["-config", &path("pebble.json"), "-dnsserver", &dns.to_string()])
         .env("PEBBLE_VA_NOSLEEP", "1")
+        .env("PEBBLE_AUTHZREUSE", "0")
         .stdin(Stdio::null())
         .stderr(log.try_clone()?)
         .stdout(log)
@@ -101,7 +113,7 @@ fn start_pebble(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
         .context("pebble is missing")?;
     let pebble = Daemon(pebble);
     wait(TIMEOUT, || Ok(TcpStream::connect(("127.0.0.1", listen))?))?;
-    Ok(([dnsmasq, pebble], format!("https://localhost:{listen}/dir")))
+    Ok((pebble, format!("https://localhost:{listen}/dir")))
 }
 
 #[test]
@@ -110,7 +122,10 @@ fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
     let folder = tempfile::tempdir()?;
     // The CA always validates against node 2, whichever node places the order.
     let challenge_port = cluster.node(2).port("https").port();
-    let (_daemons, directory) = start_pebble(folder.path(), challenge_port)?;
+    let dns = free_dns_address()?;
+    let _dnsmasq = start_dns(dns, &["lost.example.test"])?;
+    let lifetime = Duration::from_secs(90 * 86_400);
+    let (_pebble, directory) = start_pebble(folder.path(), dns, challenge_port, lifetime)?;
     let set = |name: &str, value: &str| cluster.node(1).json(["setting", "set", name, value]);
     let trusted = fs::read_to_string(folder.path().join("ca.pem"))?;
     set("tls.acme.authorities", &serde_json::Value::from(trusted).to_string())?;
@@ -154,5 +169,40 @@ fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
     for number in 1..=2 {
         ensure!(!cluster.node(number).log().contains("PRIVATE KEY"), "a key is in the log");
     }
+    Ok(())
+}
+
+#[test]
+fn renewal_keeps_the_key_and_omits_unreachable_names() -> Result<()> {
+    let cluster = TestCluster::start(1)?;
+    let (node, folder, dns) = (cluster.node(1), tempfile::tempdir()?, free_dns_address()?);
+    let dnsmasq = start_dns(dns, &[])?;
+    let (_pebble, directory) =
+        start_pebble(folder.path(), dns, node.port("https").port(), Duration::from_secs(12))?;
+    let trusted = serde_json::Value::from(fs::read_to_string(folder.path().join("ca.pem"))?);
+    for (name, value) in [
+        ("tls.acme.trusted_cas", trusted.to_string().as_str()),
+        ("tls.acme.directory", directory.as_str()),
+        ("tls.acme.names", "mail.example.test, n2.example.test, old.example.test"),
+        ("tls.acme.agreed", "true"),
+    ] {
+        node.json(["setting", "set", name, value])?;
+    }
+    let wait_for_names = |count: usize| {
+        let presented = wait(TIMEOUT, || {
+            let shown = run("openssl", &["s_client", "-connect", &node.port("imaps").to_string()])?;
+            let info = CertificateInfo::from_pem(shown.as_bytes())?;
+            ensure!(info.issuer.contains("Pebble") && info.names.len() == count, "{info:?}");
+            Ok(info)
+        });
+        presented.with_context(|| cluster.logs())
+    };
+
+    let first = wait_for_names(3)?;
+    drop(dnsmasq);
+    let _dnsmasq = start_dns(dns, &["n2.example.test", "old.example.test"])?;
+    let renewed = wait_for_names(1)?;
+    ensure!(renewed.names == ["mail.example.test"], "{renewed:?}");
+    ensure!(renewed.spki_hash == first.spki_hash, "the renewal invalidated the TLSA record");
     Ok(())
 }

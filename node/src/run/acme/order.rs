@@ -1,6 +1,6 @@
 //! Orders one certificate (RFC 8555 §7).
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use anyhow::{Result, anyhow};
 use http_body_util::Empty;
@@ -15,7 +15,7 @@ use ring::digest;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::{challenges::to_hex, http::AcmeHttpClient};
+use super::{challenges::to_hex, http::AcmeHttpClient, renewal::certificate_id};
 
 /// How long the CA is polled while it validates the challenges and while it issues the certificate.
 const POLL_POLICY: RetryPolicy =
@@ -45,12 +45,39 @@ impl AcmeConfig {
 }
 
 /// The reason why an ACME request failed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct AcmeError {
     /// The CA's error message, with advice for the administrator.
     pub(super) problem: String,
     /// The delay that the CA requested with `Retry-After`, or zero.
     pub(super) retry_after: Duration,
+    /// The names that the CA rejected or could not validate.
+    pub(super) failed_names: Vec<String>,
+}
+
+impl AcmeError {
+    fn new(error: &anyhow::Error, https: &AcmeHttpClient) -> Self {
+        let (problem, failed_names) = match (error.downcast_ref(), error.downcast_ref()) {
+            (Some(Error::Api(problem)), _) => (explain_problem(problem), rejected_names(problem)),
+            (_, Some(ValidationErrors(errors))) => {
+                (error.to_string(), errors.iter().map(|(name, _)| name.clone()).collect())
+            }
+            _ => (format!("{error:#}"), Vec::new()),
+        };
+        Self { problem, retry_after: https.retry_after(), failed_names }
+    }
+}
+
+/// The names whose authorization failed, each with the reason.
+#[derive(Debug)]
+struct ValidationErrors(Vec<(String, String)>);
+
+impl fmt::Display for ValidationErrors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let errors: Vec<_> =
+            self.0.iter().map(|(name, reason)| format!("{name}: {reason}")).collect();
+        f.write_str(&errors.join("; "))
+    }
 }
 
 /// Distributes challenge responses to all nodes.
@@ -80,41 +107,38 @@ pub(super) async fn update_contact(
         anyhow::Ok(())
     };
     let updated: Result<()> = updated.await;
-    updated.map_err(|error| AcmeError {
-        problem: describe_error(&error),
-        retry_after: https.retry_after(),
-    })
+    updated.map_err(|error| AcmeError::new(&error, &https))
 }
 
 fn https(config: &AcmeConfig) -> Result<AcmeHttpClient, AcmeError> {
     AcmeHttpClient::new(&config.ca_pem)
-        .map_err(|error| AcmeError { problem: format!("{error:#}"), retry_after: Duration::ZERO })
+        .map_err(|error| AcmeError { problem: format!("{error:#}"), ..AcmeError::default() })
 }
 
-/// Orders a certificate. The caller must persist `state` afterwards, even after a failure.
+/// Orders a certificate to replace `current`. The caller must persist `state` afterwards, even
+/// after a failure.
 pub(super) async fn order(
     config: &AcmeConfig,
+    current: Option<&KeyPair>,
     state: &mut AcmeState,
     publish: &impl ChallengePublisher,
 ) -> Result<KeyPair, AcmeError> {
     let https = https(config)?;
-    let done = attempt(config, state, publish, &https).await;
-    done.map_err(|error| AcmeError {
-        problem: describe_error(&error),
-        retry_after: https.retry_after(),
-    })
+    let done = attempt(config, current, state, publish, &https).await;
+    done.map_err(|error| AcmeError::new(&error, &https))
 }
 
 async fn attempt(
     config: &AcmeConfig,
+    current: Option<&KeyPair>,
     state: &mut AcmeState,
     publish: &impl ChallengePublisher,
     https: &AcmeHttpClient,
 ) -> Result<KeyPair> {
     state.terms = fetch_terms_url(https, &config.directory).await?;
     let account = account(config, state, https).await?;
-    let identifiers: Vec<_> = config.names.iter().cloned().map(Identifier::Dns).collect();
-    let order = account.new_order(&NewOrder::new(&identifiers)).await;
+    let replaced = current.filter(|pair| pair.ordered.as_ref() == Some(&config.directory));
+    let order = new_order(&account, &config.names, replaced).await;
     if let Err(Error::Api(problem)) = &order {
         state.asks_consent = problem_type(problem) == "userActionRequired";
         // The CA no longer knows the account, or the account accepted outdated terms. The next
@@ -125,13 +149,55 @@ async fn attempt(
     }
     let mut order = order?;
     complete_challenges(&mut order, state, publish).await?;
-    let key = rcgen::KeyPair::generate()?;
-    let mut params = CertificateParams::new(config.names.clone())?;
-    params.distinguished_name = DistinguishedName::new();
-    order.finalize_csr(params.serialize_request(&key)?.der()).await?;
+    // The key of an uploaded certificate is not reused, because other servers may have it too.
+    let previous = current.filter(|pair| pair.ordered.is_some());
+    let key = finalize(&mut order, &config.names, previous).await?;
     let certificate = order.poll_certificate(&POLL_POLICY).await?;
     let key = Zeroizing::new(key.serialize_pem());
     Ok(KeyPair { certificate, key, ordered: Some(config.directory.clone()), ..KeyPair::default() })
+}
+
+/// Creates an order. Naming the replaced certificate (RFC 9773 §5) exempts a renewal from rate
+/// limits, but the CA may refuse the field, for example if another account ordered that certificate.
+pub(super) async fn new_order(
+    account: &Account,
+    names: &[String],
+    replaced: Option<&KeyPair>,
+) -> Result<Order, Error> {
+    let identifiers: Vec<_> = names.iter().cloned().map(Identifier::Dns).collect();
+    if let Some(id) = replaced.and_then(|pair| certificate_id(&pair.certificate)) {
+        match account.new_order(&NewOrder::new(&identifiers).replaces(id)).await {
+            Err(error) if !is_problem(&error, &["rateLimited"]) => {}
+            result => return result,
+        }
+    }
+    account.new_order(&NewOrder::new(&identifiers)).await
+}
+
+/// Submits the CSR and returns its key. The previous key is kept so that published TLSA records stay
+/// valid (RFC 7671 §8.1), unless the CA rejects it, as it does after a key compromise.
+pub(super) async fn finalize(
+    order: &mut Order,
+    names: &[String],
+    previous: Option<&KeyPair>,
+) -> Result<rcgen::KeyPair> {
+    let mut params = CertificateParams::new(names)?;
+    params.distinguished_name = DistinguishedName::new();
+    if let Some(key) = previous.and_then(|pair| rcgen::KeyPair::from_pem(&pair.key).ok()) {
+        match order.finalize_csr(params.serialize_request(&key)?.der()).await {
+            Ok(()) => return Ok(key),
+            // The order stays ready for an amended CSR (RFC 8555 §7.4).
+            Err(error) if is_problem(&error, &["badCSR", "badPublicKey"]) => {
+                tracing::warn!(target: "warning",
+                    "the CA rejected the current TLS key ({error}), so a new key is used: update \
+                     the TLSA records if you publish any");
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    let key = rcgen::KeyPair::generate()?;
+    order.finalize_csr(params.serialize_request(&key)?.der()).await?;
+    Ok(key)
 }
 
 /// Fetches the URL of the terms of service (RFC 8555 §7.1.1). Returns an empty string if there are
@@ -237,19 +303,25 @@ async fn authorization_error(order: &mut Order) -> anyhow::Error {
         let Ok(state) = authorization.refresh().await else { continue };
         let name = state.identifier().to_string();
         let errors = state.challenges.iter().filter_map(|challenge| challenge.error.as_ref());
-        problems.extend(errors.map(|problem| format!("{name}: {}", explain_problem(problem))));
+        problems.extend(errors.map(|problem| (name.clone(), explain_problem(problem))));
     }
-    match problems.as_slice() {
-        [] => anyhow!("the CA rejected the order without giving a reason"),
-        problems => anyhow!("{}", problems.join("; ")),
+    match problems.is_empty() {
+        true => anyhow!("the CA rejected the order without giving a reason"),
+        false => anyhow::Error::msg(ValidationErrors(problems)),
     }
 }
 
-fn describe_error(error: &anyhow::Error) -> String {
-    match error.downcast_ref::<Error>() {
-        Some(Error::Api(problem)) => explain_problem(problem),
-        _ => format!("{error:#}"),
-    }
+/// Returns the names to which the subproblems refer (RFC 8555 §6.7.1).
+fn rejected_names(problem: &Problem) -> Vec<String> {
+    let names = problem.subproblems.iter().filter_map(|it| match &it.identifier {
+        Some(Identifier::Dns(name)) => Some(name.clone()),
+        _ => None,
+    });
+    names.collect()
+}
+
+fn is_problem(error: &Error, types: &[&str]) -> bool {
+    matches!(error, Error::Api(problem) if types.contains(&problem_type(problem)))
 }
 
 /// Returns the last segment of the problem type URN (RFC 8555 §6.7).

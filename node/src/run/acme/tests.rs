@@ -105,21 +105,40 @@ fn unusable_issued_certificate_is_reported_with_its_cause() {
 }
 
 #[test]
-fn failing_new_name_does_not_block_renewal() {
-    let (ours, now) =
-        (acme_config("https://a/", &["mail.example.test", "new.example.test"]), now());
-    let names = |given: &KeyPair, config: &AcmeConfig| {
-        fallback_config(Some(given), config, now).map(|it| it.names)
+fn failing_names_do_not_block_renewal() {
+    let list = |names: &str| -> Vec<String> {
+        names.split_whitespace().map(|name| format!("{name}.example.test")).collect()
     };
-    let old = pair(&["mail.example.test"], 70, 20);
-    assert_eq!(names(&old, &ours), Some(vec!["mail.example.test".to_owned()]));
-    assert_eq!(names(&pair(&["mail.example.test"], 1, 89), &ours), None, "there is time");
-    assert_eq!(
-        names(&old, &acme_config("https://a/", &["mail.example.test"])),
-        None,
-        "the same order"
-    );
-    assert_eq!(names(&old, &acme_config("https://a/", &["new.example.test"])), None);
+    for (what, days_left, ordered, failed, expected) in [
+        ("new name fails, renewal is due", 20, "a b new", "new", "a b"),
+        ("new name fails, renewal is not due", 89, "a b new", "new", ""),
+        ("the CA blames no name", 20, "a b new", "", "a b"),
+        ("the CA blames no name, renewal is not due", 89, "a b new", "", ""),
+        ("the order would be the same", 5, "a b", "", ""),
+        ("only a new name is ordered", 20, "new", "", ""),
+        ("one of two new names fails", 89, "a b c new", "new", "a b c"),
+        ("covered name fails, there is time", 16, "a b", "b", ""),
+        ("covered name fails beside a new name", 89, "a b new", "b", ""),
+        ("covered name fails near expiry", 14, "a b new", "B", "a new"),
+        ("covered name fails after expiry", -1, "a b new", "b new", "a"),
+        ("all names fail", 5, "a b", "a b", ""),
+        ("the CA blames a name that was not ordered", 5, "a b", "other", ""),
+    ] {
+        let current = pair(&["a.example.test", "b.example.test"], 90 - days_left, days_left);
+        let current = parse(&current).unwrap();
+        let renewal = Renewal::by_lifetime(&current, now());
+        let names = fallback_names(&current, renewal, &list(ordered), &list(failed));
+        assert_eq!(names, (!expected.is_empty()).then(|| list(expected)), "{what}");
+    }
+}
+
+#[test]
+fn short_lived_certificate_is_retried_before_it_expires() {
+    for (lifetime_days, failures, expected) in [(90, 9, 24 * 60), (6, 9, 6 * 60), (1, 0, 15)] {
+        let current = pair(&["a.example.test"], 0, lifetime_days);
+        assert_eq!(retry_delay(failures, Some(&current)), minutes(expected));
+    }
+    assert_eq!(retry_delay(9, None), minutes(24 * 60));
 }
 
 #[test]

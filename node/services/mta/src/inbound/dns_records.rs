@@ -359,8 +359,9 @@ impl Mta {
             value: format!("3 1 1 {}", certificate.spki_hash),
             needed: true,
             text: "The public key of this server's certificate, for senders that use DANE. Publish \
-                 it only in a zone signed with DNSSEC. A wrong record blocks incoming mail, so \
-                 update or remove it before each certificate change.",
+                 it only in a zone signed with DNSSEC. A wrong record blocks incoming mail. \
+                 Automatic renewals keep the key. Remove the record before you install another \
+                 certificate or enable ACME.",
         };
         // Other kinds of record, such as one for a CA (2 1 1), cannot be checked against this
         // certificate alone.
