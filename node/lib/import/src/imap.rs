@@ -10,7 +10,6 @@ mod exchange;
 mod folders;
 mod login;
 mod messages;
-mod oauth;
 #[cfg(test)]
 mod tests;
 

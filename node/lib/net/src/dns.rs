@@ -39,6 +39,31 @@ pub enum NextHops {
     Unavailable(String),
 }
 
+impl NextHops {
+    /// Selects the hosts from the MX records of a domain. `own_host` is the name of this host.
+    pub fn from_mx(records: &[RData], own_host: &str) -> Self {
+        let mut hosts: Vec<(u16, String)> = records
+            .iter()
+            .filter_map(|record| match record {
+                RData::MX(mx) => Some((mx.preference, host_name(&mx.exchange))),
+                _ => None,
+            })
+            .collect();
+        if hosts.iter().all(|(_, host)| host.is_empty()) {
+            return Self::NullMx;
+        }
+        hosts.sort_by_key(|(preference, _)| *preference);
+        // Only hosts that are preferred over this one may be used (RFC 5321 §5.1).
+        let own_preference = hosts.iter().find(|(_, host)| host == own_host).map(|(p, _)| *p);
+        hosts.retain(|(p, host)| {
+            !host.is_empty() && own_preference.is_none_or(|own_host| *p < own_host)
+        });
+        hosts.truncate(MAX_HOSTS);
+        let hosts: Vec<String> = hosts.into_iter().map(|(_, host)| host).collect();
+        if hosts.is_empty() { Self::Loop } else { Self::Hosts(hosts) }
+    }
+}
+
 /// The result of a DNS lookup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DnsLookup {
@@ -84,25 +109,7 @@ impl Resolver {
             DnsAnswer::None { .. } => return self.implicit_mx(domain, own_host).await,
             DnsAnswer::Unavailable(text) => return NextHops::Unavailable(text),
         };
-        let mut hosts: Vec<(u16, String)> = records
-            .iter()
-            .filter_map(|record| match record {
-                RData::MX(mx) => Some((mx.preference, host_name(&mx.exchange))),
-                _ => None,
-            })
-            .collect();
-        if hosts.iter().all(|(_, host)| host.is_empty()) {
-            return NextHops::NullMx;
-        }
-        hosts.sort_by_key(|(preference, _)| *preference);
-        // Only hosts that are preferred over this one may be used (RFC 5321 §5.1).
-        let own_preference = hosts.iter().find(|(_, host)| host == own_host).map(|(p, _)| *p);
-        hosts.retain(|(p, host)| {
-            !host.is_empty() && own_preference.is_none_or(|own_host| *p < own_host)
-        });
-        hosts.truncate(MAX_HOSTS);
-        let hosts: Vec<String> = hosts.into_iter().map(|(_, host)| host).collect();
-        if hosts.is_empty() { NextHops::Loop } else { NextHops::Hosts(hosts) }
+        NextHops::from_mx(&records, own_host)
     }
 
     /// Applies the implicit MX rule: a domain without MX records is its own mail host if it has an
@@ -171,6 +178,7 @@ fn absolute(domain: &str) -> Option<Name> {
     })
 }
 
-fn host_name(name: &Name) -> String {
+/// Returns a name in lower case and without the trailing dot.
+pub fn host_name(name: &Name) -> String {
     name.to_ascii().trim_end_matches('.').to_ascii_lowercase()
 }

@@ -5,6 +5,7 @@
 pub mod dns;
 pub mod http;
 mod listener;
+pub mod oauth;
 pub mod percent;
 pub mod tls;
 pub mod xml;

@@ -3,7 +3,10 @@
 use std::{collections::HashMap, time::Duration};
 
 use bytes::BytesMut;
-use posthouse_net::Stream;
+use posthouse_net::{
+    Stream,
+    oauth::{self, TokenError},
+};
 use posthouse_remote_storage::net;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -14,7 +17,7 @@ use zeroize::Zeroizing;
 use super::{
     ImapAccount, ImapSecurity, LoginMethod,
     codec::{Framer, ImapCommand, ImapResponse, StatusKind, StatusResponse, kerio_digest},
-    oauth, to_source_error,
+    to_source_error,
 };
 use crate::SourceError;
 
@@ -93,7 +96,12 @@ impl ImapConnection {
         connection.load_capabilities().await?;
         let secret = match &account.method {
             LoginMethod::ClientCredentials { url, client, scope } => {
-                oauth::request_token(url, [client, scope, &account.password]).await?
+                // Each connection requests its own token, because a run may outlast a token.
+                match oauth::request_token(url, [client, scope, &account.password]).await {
+                    Ok(token) => token.value,
+                    Err(TokenError::Transient(text)) => return Err(SourceError::Transient(text)),
+                    Err(TokenError::Permanent(text)) => return Err(SourceError::Permanent(text)),
+                }
             }
             _ => account.password.clone(),
         };
