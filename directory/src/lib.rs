@@ -68,7 +68,7 @@ pub use mail_limits::{MailLimitViolations, MailLimits};
 pub use networks::{NetworkGroup, network_group_names, parse_networks};
 pub use person::{Person, PersonView};
 pub use publication::Publication;
-pub use relay::{Relay, RelayDkim, RelayTls};
+pub use relay::{Relay, RelayDkim, RelayOAuth, RelayTls};
 pub use resolve::{DeliveryTarget, QueuedRecipientFlags, Resolution, ResolveStep};
 pub use retained_mailbox::RetainedMailbox;
 pub use retention::{RetentionPolicy, RetentionScope};

@@ -32,6 +32,18 @@ pub enum RelayDkim {
     None,
 }
 
+/// The OAuth client that obtains access tokens for XOAUTH2 authentication (RFC 6749 §4.4).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RelayOAuth {
+    pub token_url: String,
+    pub client_id: String,
+    pub scope: String,
+    /// The client secret, encrypted like [`Relay::password`]. It is not stored in that field,
+    /// because a release without OAuth support would send it to the relay host.
+    pub client_secret: Vec<u8>,
+}
+
 /// A relay host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -48,6 +60,12 @@ pub struct Relay {
     pub password: Vec<u8>,
     /// The DKIM signatures that are added to mail sent through this host.
     pub dkim: RelayDkim,
+    /// If this is set, `user` authenticates with an access token and `password` is empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oauth: Option<RelayOAuth>,
+    /// The domain whose SPF record lists the provider's outbound servers, or an empty string.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub spf_include: String,
 }
 
 impl Document for Relay {

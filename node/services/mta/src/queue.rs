@@ -14,6 +14,7 @@ mod describe;
 mod destinations;
 mod dispatch;
 mod dkim;
+mod dnssec;
 mod future_release;
 mod http_client;
 mod imip;
@@ -25,6 +26,7 @@ mod opportunistic_starttls;
 mod probe;
 mod recipient_status;
 mod relay;
+mod relay_token;
 mod remote_delivery;
 mod retry;
 mod sent_copy;
@@ -49,12 +51,13 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
 use clock_skew::ClockSkewTracker;
-use dane::DaneResolver;
 use destinations::Destinations;
 use dkim::SignerCache;
+use dnssec::DnssecResolvers;
 use in_flight::{EntryId, InFlight};
 use mta_sts::StsCache;
 use opportunistic_starttls::HandshakeFailures;
+use relay_token::TokenCache;
 
 pub use describe::{RecipientDescription, SpoolDescription, describe};
 pub use dkim::dkim_secret_name;
@@ -105,7 +108,8 @@ pub struct QueueContext {
     /// Counts messages forwarded by Sieve scripts.
     outbound_limiter: OutboundLimiter,
     sts: StsCache,
-    dane: DaneResolver,
+    dnssec: DnssecResolvers,
+    relay_tokens: TokenCache,
     /// The time zones, including the default for events that specify none.
     zones: TimeZones,
     /// Cancelled when no further deliveries may start.
@@ -148,7 +152,8 @@ impl QueueContext {
             signing: SignerCache::default(),
             tracker: None,
             sts: StsCache::default(),
-            dane: DaneResolver::default(),
+            dnssec: DnssecResolvers::default(),
+            relay_tokens: TokenCache::default(),
             zones: TimeZones::default(),
             stop: CancellationToken::new(),
             abort: CancellationToken::new(),
@@ -162,7 +167,7 @@ impl QueueContext {
 
     /// Replaces the DNSSEC root trust anchors, for tests.
     pub fn with_trust_anchors(self, anchors: Arc<TrustAnchors>) -> Self {
-        Self { dane: DaneResolver::with_trust_anchors(anchors), ..self }
+        Self { dnssec: DnssecResolvers::with_trust_anchors(anchors), ..self }
     }
 
     /// Sets the time zones, with this machine's zone as the default.
@@ -200,8 +205,16 @@ pub async fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) {
     let mut events = context.stores.events();
     let tasks = TaskTracker::new();
     let clock = context.env.clock.clone();
+    let mut policies_refreshed = clock.monotonic();
     while !stop.is_cancelled() {
         let began = clock.monotonic();
+        if began.saturating_sub(policies_refreshed) >= mta_sts::LOCAL_CACHE_TTL {
+            policies_refreshed = began;
+            let context = context.clone();
+            tasks.spawn(async move {
+                context.stop.run_until_cancelled(context.refresh_policies()).await;
+            });
+        }
         // A node that has lost the lease starts no deliveries.
         for store in context.stores.local().iter().filter(|store| store.has_lease()) {
             context.release_due(store).await;

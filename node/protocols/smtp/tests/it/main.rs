@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod addresses;
+mod dane;
 mod dns_records;
 mod failover;
 mod false_positives;
@@ -15,9 +16,11 @@ mod next_hops;
 mod queue;
 mod receiving;
 mod relay_hosts;
+mod relay_oauth;
 mod restrictions;
 mod scanners;
 mod send_as;
+mod sender_records;
 mod sieve;
 mod sieve_actions;
 mod spam;

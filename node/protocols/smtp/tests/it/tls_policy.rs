@@ -89,3 +89,34 @@ async fn cached_mta_sts_policy_is_enforced() {
     }
     assert!(!hop.commands().iter().any(|line| line.starts_with("MAIL")));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cached_mta_sts_policy_is_refreshed_daily() {
+    let site = TestServer::new().await;
+    site.dns.domain("strict.test", "127.0.0.23");
+    site.dns.text("_mta-sts.strict.test", "v=STSv1; id=7;");
+    let fetched = posthouse_cluster::Environment::real().clock.now().0;
+    let policy = serde_json::json!({
+        "id": "7", "enforce": true, "mx": ["other.test"], "max_age": 604_800, "fetched": fetched,
+    });
+    site.change(Change::PutEphemeral {
+        space: "mta-sts".into(),
+        key: b"strict.test".to_vec(),
+        value: Some(policy.to_string().into_bytes()),
+        expires: Timestamp(u64::MAX / 4),
+        only_new: false,
+    })
+    .await;
+    site.enqueue("pal@strict.test".into()).await;
+    assert!(deferral_reason(&site).await.contains("does not list"));
+    let id = site.spool().await[0].id;
+    site.stores.request(posthouse_store::Request::SpoolRemove { id }).await.unwrap();
+    assert!(!site.dns.was_queried("mta-sts.strict.test"));
+
+    // The policy host is contacted although no message is waiting.
+    site.advance_clock(std::time::Duration::from_secs(25 * 3600));
+    site.wait_for_spool(|_| site.dns.was_queried("mta-sts.strict.test")).await;
+    // The host has no address, and the failed refresh leaves the cached policy in effect.
+    site.enqueue("pal@strict.test".into()).await;
+    assert!(deferral_reason(&site).await.contains("does not list"));
+}

@@ -1,24 +1,18 @@
 //! Compares the DNS records that a domain needs for mail delivery and sender authentication with
 //! those that are published.
 
-use std::net::IpAddr;
+mod spf;
+
+use std::{collections::BTreeSet, net::IpAddr};
 
 use futures_util::future::{join, join_all};
 use hickory_resolver::proto::rr::{RData, RecordType};
-use posthouse_directory::{Domain, key};
-use posthouse_filter::{
-    dkim::DkimKeys,
-    dnsbl::reverse_address,
-    sender_auth::{AuthResult, check_spf},
-};
-use posthouse_net::dns::{DnsLookup, Resolver};
-use tokio::time::{Duration, Instant};
+use posthouse_directory::{Domain, key, name};
+use posthouse_filter::{dkim::DkimKeys, dnsbl::reverse_address};
+use posthouse_net::dns::{DnsLookup, Resolver, host_name};
 
 use super::{Mta, networks::is_internal};
 use crate::queue::dkim_secret_name;
-
-/// The timeout for SPF evaluation.
-const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The TXT record that gives the CalDAV and CardDAV context path.
 const DAV_PATH_TXT: &str = "path=/dav/";
@@ -32,7 +26,7 @@ pub enum RecordState {
     Missing,
     /// The record has a different value.
     Wrong,
-    /// No name server responded.
+    /// The record could not be checked, usually because no name server responded.
     Unknown,
 }
 
@@ -193,8 +187,12 @@ impl<'a> DomainZone<'a> {
         records
     }
 
-    async fn mta_sts(&self, id: &str) -> Vec<DnsRecord> {
-        let mut records = Vec::new();
+    async fn mta_sts(&self, mode: &str) -> Vec<DnsRecord> {
+        // The policy lists the nodes, followed by the other MX hosts.
+        let mx = mx_hosts(self.resolver, self.name).await;
+        let others = mx.iter().flatten().filter(|host| !self.hosts.contains(host));
+        let hosts: Vec<String> = self.hosts.iter().chain(others).cloned().collect();
+        let id = mta_sts_id(mode, &hosts);
         let (own, first) = (self.name, self.first_host());
         let sts = self.record(
             format!("_mta-sts.{own}"),
@@ -204,9 +202,13 @@ impl<'a> DomainZone<'a> {
             "Requires other servers to use TLS when they send to you (MTA-STS). The next record \
              is also required, and its name must be in your TLS certificate.",
         );
-        records.push(
-            sts.check(RecordType::TXT, |found| found.iter().any(|text| text.contains(id))).await,
-        );
+        let mut sts =
+            sts.check(RecordType::TXT, |found| found.iter().any(|text| text.contains(&id))).await;
+        // While the id is outdated, senders enforce a cached policy that may lack an MX host.
+        sts.needed = mode == "enforce" && !sts.found.is_empty();
+        if mx.is_none() {
+            sts.state = RecordState::Unknown;
+        }
         let host = self.record(
             format!("mta-sts.{own}"),
             "CNAME",
@@ -214,8 +216,7 @@ impl<'a> DomainZone<'a> {
             false,
             "The host from which other servers fetch the MTA-STS policy. An A record also works.",
         );
-        records.push(host.check(RecordType::A, |found| !found.is_empty()).await);
-        records
+        vec![sts, host.check(RecordType::A, |found| !found.is_empty()).await]
     }
 
     /// Checks the records by which clients find the server.
@@ -301,11 +302,17 @@ impl Mta {
         .await;
         let mut addresses = Vec::new();
         let mut records = of_domain;
-        for (of_host, host_addresses) in of_hosts {
+        let zone = DomainZone { resolver, name: &domain.name, hosts: &hosts };
+        for (host, (of_host, host_addresses)) in hosts.iter().zip(of_hosts) {
             records.extend(of_host);
+            // A name can have only one SPF record, and that of a mail domain takes precedence.
+            if self.directory.domain_by_name(host).is_none() {
+                records.push(zone.host_spf(host, &host_addresses).await);
+            }
             addresses.extend(host_addresses);
         }
-        records.insert(1.min(records.len()), self.spf(resolver, domain, &hosts, &addresses).await);
+        let relay = self.directory.relay_for(&format!("x@{}", domain.name)).ok().flatten();
+        records.insert(1.min(records.len()), zone.spf(relay.as_ref(), &addresses).await);
         records
     }
 
@@ -389,74 +396,34 @@ impl Mta {
         records.extend(zone.dmarc_and_tls_rpt().await);
         let mode = self.directory.text(key::MTA_STS);
         if mode != "none" {
-            records.extend(zone.mta_sts(&mta_sts_id(&mode, hosts)).await);
+            records.extend(zone.mta_sts(&mode).await);
         }
         records.extend(zone.autodiscovery().await);
         records
     }
 
-    /// Evaluates SPF as a receiving server would, to check that `addresses` may send mail for the
-    /// domain.
-    async fn spf(
-        &self,
-        resolver: &Resolver,
-        domain: &Domain,
-        hosts: &[String],
-        addresses: &[IpAddr],
-    ) -> DnsRecord {
-        let is_spf = |text: &&String| text.to_ascii_lowercase().starts_with("v=spf1");
-        let text = "Lists the servers that may send mail for this domain (SPF).";
-        let expected = ExpectedRecord {
-            resolver,
-            name: domain.name.clone(),
-            kind: "TXT",
-            value: String::new(),
-            needed: true,
-            text,
-        };
-        let mut record =
-            expected.check(RecordType::TXT, |found| found.iter().filter(is_spf).count() == 1).await;
-        record.found.retain(|text| is_spf(&text));
-        let relay = self.directory.relay_for(&format!("x@{}", domain.name)).ok().flatten();
-        record.value = match record.found.first() {
-            // The existing mechanisms serve other senders, so the suggested value keeps them.
-            Some(existing) if !existing.contains(" mx") => {
-                existing.replacen(char::is_whitespace, " mx ", 1)
-            }
-            Some(existing) => existing.clone(),
-            None => match &relay {
-                Some(relay) => format!("v=spf1 mx a:{} ~all", relay.host),
-                None => "v=spf1 mx ~all".to_owned(),
-            },
-        };
-        match record.found.len() {
-            0 if record.state != RecordState::Unknown => record.state = RecordState::Missing,
-            0 => {}
-            1 => {
-                let (Some(dns), None) = (resolver.first(), &relay) else { return record };
-                let deadline = Instant::now() + DNS_TIMEOUT;
-                let host = hosts.first().map(String::as_str).unwrap_or_default();
-                for address in addresses {
-                    let outcome = check_spf(&dns, *address, host, &domain.name, deadline).await;
-                    if !matches!(outcome, AuthResult::Pass | AuthResult::TempError) {
-                        record.state = RecordState::Wrong;
-                        record.text = format!(
-                            "The SPF record does not authorise {address}, which is the \
-                                 address of this server."
-                        );
-                    }
-                }
-            }
-            _ => {
-                record.state = RecordState::Wrong;
-                record.text =
-                    "The domain has several SPF records, which makes all of them invalid. Merge \
-                     them into one."
-                        .to_owned();
-            }
+    /// Returns the MX hosts of a domain, or `None` if the lookup fails.
+    pub async fn mx_hosts(&self, domain: &str) -> Option<Vec<String>> {
+        match &self.resolver {
+            Some(resolver) => mx_hosts(resolver, domain).await,
+            None => Some(Vec::new()),
         }
-        record
     }
+}
+
+/// Returns the MX hosts of a domain, or `None` if the lookup fails. They are sorted by name, because
+/// the MTA-STS policy id must not depend on the order of the response.
+async fn mx_hosts(resolver: &Resolver, domain: &str) -> Option<Vec<String>> {
+    let records = match resolver.lookup(domain, RecordType::MX).await {
+        DnsLookup::Records(records) => records,
+        DnsLookup::NoRecords => Vec::new(),
+        DnsLookup::TempError(_) => return None,
+    };
+    let hosts = records.iter().filter_map(|record| match record {
+        RData::MX(mx) => name::domain(&host_name(&mx.exchange)),
+        _ => None,
+    });
+    Some(hosts.collect::<BTreeSet<_>>().into_iter().collect())
 }
 
 /// The local part that receives DMARC and TLS reports. The server processes them itself and

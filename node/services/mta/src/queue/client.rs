@@ -1,5 +1,7 @@
 //! The SMTP client: one connection to a next hop.
 
+mod auth;
+
 use std::{
     fmt::Write,
     future::{Future, poll_fn},
@@ -11,7 +13,6 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::RelayTls;
 use posthouse_net::{Stream, tls};
 use posthouse_smtp_proto::{ResponseReader, SmtpResponse};
@@ -46,7 +47,8 @@ pub(super) struct Extensions {
     pub(super) utf8: bool,
     pub(super) dsn: bool,
     pub(super) start_tls: bool,
-    auth_plain: bool,
+    /// The SASL mechanisms, in upper case.
+    auth: Vec<String>,
     /// The maximum message size, or `None` if it is unknown or unlimited.
     pub(super) size: Option<u64>,
 }
@@ -62,7 +64,7 @@ impl Extensions {
                 "SMTPUTF8" => found.utf8 = true,
                 "DSN" => found.dsn = true,
                 "STARTTLS" => found.start_tls = true,
-                "AUTH" => found.auth_plain |= words.any(|word| word.eq_ignore_ascii_case("PLAIN")),
+                "AUTH" => found.auth.extend(words.map(str::to_ascii_uppercase)),
                 "SIZE" => {
                     found.size = words.next().and_then(|w| w.parse().ok()).filter(|size| *size > 0);
                 }
@@ -70,6 +72,10 @@ impl Extensions {
             }
         }
         found
+    }
+
+    fn supports_auth(&self, mechanism: &str) -> bool {
+        self.auth.iter().any(|offered| offered == mechanism)
     }
 }
 
@@ -234,36 +240,10 @@ impl SmtpClient {
             }
             RelayTls::None => client.greet(helo_name).await?,
         }
-        if let Some((user, password)) = &relay.credentials {
-            client.authenticate(user, password).await?;
+        if let Some(credentials) = &relay.credentials {
+            client.authenticate(credentials).await?;
         }
         Ok(client)
-    }
-
-    /// Authenticates with PLAIN (RFC 4616) if it is advertised, and with LOGIN otherwise.
-    async fn authenticate(&mut self, user: &str, password: &str) -> Result<(), ClientError> {
-        const SECRET: &str = "(credentials hidden)";
-        let encoded = |text: &str| STANDARD.encode(text);
-        let response = if self.extensions.auth_plain {
-            let plain = encoded(&format!("\0{user}\0{password}"));
-            self.command_redacted(&format!("AUTH PLAIN {plain}\r\n"), SECRET).await?
-        } else {
-            let mut response = self.command("AUTH LOGIN\r\n").await?;
-            for text in [user, password] {
-                if response.code == 334 {
-                    response =
-                        self.command_redacted(&format!("{}\r\n", encoded(text)), SECRET).await?;
-                }
-            }
-            response
-        };
-        match response.code {
-            235 => Ok(()),
-            _ => Err(ClientError::Refused(format!(
-                "authentication as {user} failed: {}",
-                response.text()
-            ))),
-        }
     }
 
     /// Connects, sends EHLO and starts TLS if the next hop advertises it. If `tls` is `None`, the
@@ -346,17 +326,7 @@ impl SmtpClient {
 
     /// Sends a command and waits for its reply.
     pub(super) async fn command(&mut self, line: &str) -> Result<SmtpResponse, ClientError> {
-        self.command_redacted(line, line).await
-    }
-
-    /// Sends a command and writes `logged` to the transcript in its place, so that secrets are not
-    /// recorded.
-    async fn command_redacted(
-        &mut self,
-        line: &str,
-        logged: &str,
-    ) -> Result<SmtpResponse, ClientError> {
-        self.log_transcript(">", logged);
+        self.log_transcript(">", line);
         self.write(line.as_bytes()).await?;
         let response = self.response(RESPONSE_TIMEOUT).await?;
         self.log_transcript("<", &format!("{} {}", response.code, response.text()));

@@ -1,209 +1,154 @@
-//! DANE for outbound SMTP (RFC 7672). Only records that DNSSEC validates up to the root are used.
-//! If this node's name server does not return DNSSEC signatures, DANE is skipped and no mail is
-//! deferred.
+//! DANE for outbound SMTP (RFC 7672): finds the TLSA records of a mail host and verifies its
+//! certificate against them.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use hickory_resolver::{
-    TokioResolver,
-    config::{ConnectionConfig, NameServerConfig, ResolverConfig},
-    net::runtime::TokioRuntimeProvider,
-    proto::{
-        dnssec::TrustAnchors,
-        rr::{
-            Name, RData, RecordType,
-            rdata::tlsa::{CertUsage, Matching, Selector, TLSA},
-        },
-    },
+use hickory_resolver::proto::rr::{
+    RData, RecordType,
+    rdata::tlsa::{CertUsage, Matching, Selector, TLSA},
 };
-use parking_lot::Mutex;
+use posthouse_net::tls::{self, ServerCertificate};
 use ring::digest::{SHA256, SHA512, digest};
 use rustls::{
-    ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-    client::{
-        WebPkiServerVerifier,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    },
-    crypto::{CryptoProvider, ring as provider, verify_tls12_signature, verify_tls13_signature},
+    ClientConfig, Error, RootCertStore,
+    client::{verify_server_cert_signed_by_trust_anchor, verify_server_name},
+    server::ParsedCertificate,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
-use tokio::time::timeout;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-/// How long the result of the DNSSEC capability probe is cached.
-const PROBE_TTL: Duration = Duration::from_secs(3600);
-/// The timeout for each stage of the lookups for a host.
-const DNS_TIMEOUT: Duration = Duration::from_secs(10);
+use super::dnssec::{DnssecAnswer, ValidatingResolver};
 
 /// The result of a DANE lookup for a mail host.
 pub(super) enum DaneResult {
-    /// The host has no usable, DNSSEC-signed TLSA records.
+    /// The host has no DNSSEC-signed TLSA records.
     NotApplicable,
-    /// TLS is mandatory, and the certificate must verify with this configuration.
-    Required(Arc<ClientConfig>),
-    /// The zone is signed, but the TLSA records cannot be obtained at the moment.
-    TempError(String),
+    /// All TLSA records are unusable. TLS is mandatory, but the host cannot be authenticated
+    /// (RFC 7672 §2.2).
+    Unusable,
+    /// TLS is mandatory, and the certificate must verify with this configuration. The TLSA base
+    /// domain is the name for SNI (RFC 7672 §8.1).
+    Required { tls: Arc<ClientConfig>, base_domain: String },
 }
 
-struct DnssecProbe {
-    server: SocketAddr,
-    at: Duration,
-    /// The validating resolver, or `None` if the name server does not return signatures.
-    dns: Option<TokioResolver>,
-}
-
-/// Looks up TLSA records with DNSSEC validation.
-#[derive(Default)]
-pub(super) struct DaneResolver {
-    /// Trust anchors that replace those of the root zone, for tests.
-    anchors: Option<Arc<TrustAnchors>>,
-    probe: Mutex<Option<DnssecProbe>>,
-}
-
-/// Returns the validated records of a name, or `None` if there are none or they are not signed.
-async fn lookup_secure(
-    dns: &TokioResolver,
-    name: &str,
-    kind: RecordType,
-) -> Result<Option<Vec<RData>>, String> {
-    let Ok(mut name) = Name::from_ascii(name) else { return Ok(None) };
-    name.set_fqdn(true);
-    match dns.lookup(name, kind).await {
-        Ok(found) => {
-            let records = found.answers().iter().filter(|record| record.data.record_type() == kind);
-            let all: Vec<_> = records.collect();
-            let is_signed = !all.is_empty() && all.iter().all(|record| record.proof.is_secure());
-            Ok(is_signed.then(|| all.into_iter().map(|record| record.data.clone()).collect()))
+/// Determines whether DANE applies to a mail host of a domain. An error is temporary, and mail must
+/// not be sent to the host.
+pub(super) async fn lookup(
+    dns: &ValidatingResolver,
+    domain: &str,
+    host: &str,
+) -> Result<DaneResult, String> {
+    let expanded_domain = match dns.lookup(domain, RecordType::MX).await? {
+        DnssecAnswer::Secure { owner, .. } => owner,
+        _ if domain == host => domain.to_owned(),
+        // An attacker could have substituted another host in an unsigned MX record.
+        DnssecAnswer::Insecure => return Ok(DaneResult::NotApplicable),
+        DnssecAnswer::NoRecords => return Err(format!("{domain} has no MX record for the host")),
+    };
+    for base_domain in base_domains(dns, host).await? {
+        let answer = dns.lookup(&format!("_25._tcp.{base_domain}"), RecordType::TLSA).await?;
+        let DnssecAnswer::Secure { records, .. } = answer else { continue };
+        let records: Vec<TLSA> = records.into_iter().filter_map(usable_record).collect();
+        if records.is_empty() {
+            return Ok(DaneResult::Unusable);
         }
-        Err(error) if error.is_no_records_found() => Ok(None),
-        Err(error) => Err(error.to_string()),
+        let names = [base_domain.as_str(), host, domain, expanded_domain.as_str()];
+        let verifier = DaneVerifier::new(records, &names);
+        let tls = tls::with_verifier(move |server| verifier.verify(&server));
+        return Ok(DaneResult::Required { tls: tls.map_err(|e| e.to_string())?, base_domain });
     }
+    Ok(DaneResult::NotApplicable)
 }
 
-impl DaneResolver {
-    pub(super) fn with_trust_anchors(anchors: Arc<TrustAnchors>) -> Self {
-        Self { anchors: Some(anchors), ..Self::default() }
+/// Returns the names at which the TLSA records of a host are looked up, in order (RFC 7672 §2.2.2).
+/// There are none for a host in an unsigned zone, whose name servers may fail on TLSA queries.
+async fn base_domains(dns: &ValidatingResolver, host: &str) -> Result<Vec<String>, String> {
+    let mut address = dns.lookup(host, RecordType::A).await;
+    if !matches!(address, Ok(DnssecAnswer::Secure { .. } | DnssecAnswer::Insecure)) {
+        // The records of one address family suffice to show whether the zone is signed.
+        address = match dns.lookup(host, RecordType::AAAA).await {
+            Ok(DnssecAnswer::NoRecords) => address,
+            other => other,
+        };
     }
-
-    fn resolver(&self, server: SocketAddr) -> Option<TokioResolver> {
-        let connections =
-            [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
-                connection.port = server.port();
-                connection
-            });
-        let config = NameServerConfig::new(server.ip(), true, connections.to_vec());
-        let config = ResolverConfig::from_name_servers(vec![config]);
-        let provider = TokioRuntimeProvider::default();
-        let mut builder = TokioResolver::builder_with_config(config, provider);
-        builder.options_mut().validate = true;
-        if let Some(anchors) = &self.anchors {
-            builder = builder.with_trust_anchor(anchors.clone());
-        }
-        builder.build().ok()
-    }
-
-    async fn dns(&self, server: SocketAddr, now: Duration) -> Option<TokioResolver> {
-        if let Some(cached) = &*self.probe.lock()
-            && cached.server == server
-            && now.saturating_sub(cached.at) < PROBE_TTL
-        {
-            return cached.dns.clone();
-        }
-        let dns = self.resolver(server)?;
-        // The root zone is known to be signed, so querying it shows whether the name server returns
-        // DNSSEC signatures at all.
-        let root = timeout(DNS_TIMEOUT, lookup_secure(&dns, ".", RecordType::DNSKEY)).await;
-        let dns = matches!(root, Ok(Ok(Some(_)))).then_some(dns);
-        if dns.is_none() {
-            tracing::info!(target: "operation", %server, "the DNS resolver does not return DNSSEC signatures; DANE is disabled");
-        }
-        *self.probe.lock() = Some(DnssecProbe { server, at: now, dns: dns.clone() });
-        dns
-    }
-
-    /// Determines whether DANE applies to a mail host of a domain.
-    pub(super) async fn lookup(
-        &self,
-        server: Option<SocketAddr>,
-        (domain, host): (&str, &str),
-        now: Duration,
-    ) -> DaneResult {
-        let Some(server) = server else { return DaneResult::NotApplicable };
-        let Some(dns) = self.dns(server, now).await else { return DaneResult::NotApplicable };
-        if !timeout(DNS_TIMEOUT, is_signed(&dns, domain, host)).await.unwrap_or(false) {
-            return DaneResult::NotApplicable;
-        }
-        // A timeout defers the mail, because an attacker could otherwise force a downgrade by
-        // blocking this response.
-        let timed_out = |_| DaneResult::TempError("the DNS lookup timed out".to_owned());
-        timeout(DNS_TIMEOUT, lookup_tlsa(&dns, host)).await.unwrap_or_else(timed_out)
-    }
+    Ok(match address? {
+        DnssecAnswer::Secure { owner, .. } if owner != host => vec![owner, host.to_owned()],
+        DnssecAnswer::Secure { owner, .. } => vec![owner],
+        // The host may be a signed alias of a name in an unsigned zone.
+        _ => match dns.lookup(host, RecordType::CNAME).await? {
+            DnssecAnswer::Secure { .. } => vec![host.to_owned()],
+            _ => Vec::new(),
+        },
+    })
 }
 
-/// Returns whether both the domain's MX records and the host's address records are signed.
-async fn is_signed(dns: &TokioResolver, domain: &str, host: &str) -> bool {
-    // DANE does not apply if the MX record is unsigned, because an attacker could have substituted
-    // another host in it.
-    if !matches!(lookup_secure(dns, domain, RecordType::MX).await, Ok(Some(_))) && domain != host {
-        return false;
-    }
-    let mut is_signed = false;
-    for kind in [RecordType::A, RecordType::AAAA] {
-        is_signed |= matches!(lookup_secure(dns, host, kind).await, Ok(Some(_)));
-    }
-    is_signed
-}
-
-/// Looks up the TLSA records of a host whose address records are signed.
-async fn lookup_tlsa(dns: &TokioResolver, host: &str) -> DaneResult {
-    match lookup_secure(dns, &format!("_25._tcp.{host}"), RecordType::TLSA).await {
-        Ok(None) => DaneResult::NotApplicable,
-        Err(error) => DaneResult::TempError(error),
-        Ok(Some(records)) => {
-            let usable = records.into_iter().filter_map(|data| match data {
-                RData::TLSA(record) => Some(record),
-                _ => None,
-            });
-            // The other certificate usages do not apply to SMTP (RFC 7672 §3.1.3).
-            let usable: Vec<TLSA> = usable
-                .filter(|one| matches!(one.cert_usage, CertUsage::DaneEe | CertUsage::DaneTa))
-                .collect();
-            if usable.is_empty() {
-                return DaneResult::NotApplicable;
-            }
-            config(usable)
-                .map_or_else(|error| DaneResult::TempError(error.to_string()), DaneResult::Required)
-        }
-    }
-}
-
-fn config(records: Vec<TLSA>) -> Result<Arc<ClientConfig>, Error> {
-    let provider = Arc::new(provider::default_provider());
-    let verifier = Arc::new(DaneVerifier { records, provider: provider.clone() });
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?
-        .dangerous()
-        .with_custom_certificate_verifier(verifier)
-        .with_no_client_auth();
-    Ok(Arc::new(config))
+/// Returns the record if its parameters apply to SMTP (RFC 7672 §3.1.3) and its data is well-formed.
+fn usable_record(data: RData) -> Option<TLSA> {
+    let RData::TLSA(record) = data else { return None };
+    let is_usable = matches!(record.cert_usage, CertUsage::DaneEe | CertUsage::DaneTa)
+        && matches!(record.selector, Selector::Full | Selector::Spki)
+        && matches!(
+            (record.matching, record.cert_data.len()),
+            (Matching::Raw, 1..) | (Matching::Sha256, 32) | (Matching::Sha512, 64)
+        );
+    is_usable.then_some(record)
 }
 
 /// Accepts certificates that match one of the TLSA records.
-#[derive(Debug)]
 struct DaneVerifier {
     records: Vec<TLSA>,
-    provider: Arc<CryptoProvider>,
+    /// With DANE-TA, the certificate must be valid for one of these names (RFC 7672 §3.2.2).
+    names: Vec<ServerName<'static>>,
+}
+
+impl DaneVerifier {
+    fn new(records: Vec<TLSA>, names: &[&str]) -> Self {
+        let names = names.iter().filter_map(|name| ServerName::try_from((*name).to_owned()).ok());
+        Self { records, names: names.collect() }
+    }
+
+    fn verify(&self, server: &ServerCertificate<'_>) -> Result<(), Error> {
+        let with_usage =
+            |usage| self.records.iter().filter(move |record| record.cert_usage == usage);
+        // With DANE-EE the record authenticates the key, so name and validity period are not
+        // checked (RFC 7672 §3.1.1).
+        if with_usage(CertUsage::DaneEe).any(|record| record_matches(record, server.end_entity)) {
+            return Ok(());
+        }
+        let anchors = server
+            .intermediates
+            .iter()
+            .filter(|ca| with_usage(CertUsage::DaneTa).any(|record| record_matches(record, ca)));
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(anchors.cloned());
+        if roots.is_empty() {
+            let text = "the certificate does not match the TLSA records of the host (DANE)";
+            return Err(Error::General(text.to_owned()));
+        }
+        let parsed = ParsedCertificate::try_from(server.end_entity)?;
+        let (chain, algorithms) = (server.intermediates, server.algorithms.all);
+        verify_server_cert_signed_by_trust_anchor(&parsed, &roots, chain, server.now, algorithms)?;
+        if self.names.iter().any(|name| verify_server_name(&parsed, name).is_ok()) {
+            return Ok(());
+        }
+        let text = "the certificate is valid for neither the host nor the mail domain (DANE)";
+        Err(Error::General(text.to_owned()))
+    }
 }
 
 /// Returns whether `records` authenticate a certificate that is presented together with the
 /// certificate `ca`.
 pub(crate) fn verify_certificate(records: Vec<TLSA>, end_entity: &[u8], ca: &[u8]) -> bool {
-    let verifier = DaneVerifier { records, provider: Arc::new(provider::default_provider()) };
-    ServerName::try_from("mx.test").is_ok_and(|name| {
-        let intermediates = [ca.into()];
-        verifier
-            .verify_server_cert(&end_entity.into(), &intermediates, &name, &[], UnixTime::now())
-            .is_ok()
+    let verifier = DaneVerifier::new(records, &["mx.test"]);
+    verifier.names.first().is_some_and(|server_name| {
+        let server = ServerCertificate {
+            end_entity: &end_entity.into(),
+            intermediates: &[ca.into()],
+            server_name,
+            now: UnixTime::now(),
+            algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
+        };
+        verifier.verify(&server).is_ok()
     })
 }
 
@@ -226,61 +171,6 @@ fn record_matches(record: &TLSA, certificate: &CertificateDer<'_>) -> bool {
     }
 }
 
-impl ServerCertVerifier for DaneVerifier {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let with_usage =
-            |usage| self.records.iter().filter(move |record| record.cert_usage == usage);
-        // With DANE-EE the record authenticates the key, so name and validity period are not
-        // checked (RFC 7672 §3.1.1).
-        if with_usage(CertUsage::DaneEe).any(|record| record_matches(record, end_entity)) {
-            return Ok(ServerCertVerified::assertion());
-        }
-        for ca in intermediates {
-            if !with_usage(CertUsage::DaneTa).any(|record| record_matches(record, ca)) {
-                continue;
-            }
-            let mut roots = RootCertStore::empty();
-            roots.add(ca.clone())?;
-            let builder =
-                WebPkiServerVerifier::builder_with_provider(Arc::new(roots), self.provider.clone());
-            let verifier = builder.build().map_err(|error| Error::General(error.to_string()))?;
-            return verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
-        }
-        Err(Error::General(
-            "the certificate does not match the TLSA records of the host (DANE)".to_owned(),
-        ))
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -289,7 +179,7 @@ mod tests {
     fn only_certificate_matching_tlsa_record_is_trusted() {
         let generate =
             |name: &str| rcgen::generate_simple_self_signed(vec![name.to_owned()]).unwrap();
-        let (right, other) = (generate("mx.test"), generate("mx.test"));
+        let (right, other) = (generate("else.test"), generate("else.test"));
         let (right, other) = (right.cert.der().clone(), other.cert.der().clone());
         let key = X509Certificate::from_der(&right).unwrap().1.tbs_certificate.subject_pki.raw;
         let record = |usage, selector, matching, data: &[u8]| {
@@ -305,11 +195,8 @@ mod tests {
             (record(DaneEe, Spki, Sha256, digest(&SHA256, &right).as_ref()), false),
             (record(DaneTa, Spki, Sha256, digest(&SHA256, key).as_ref()), false),
         ] {
-            let provider = Arc::new(provider::default_provider());
-            let verifier = DaneVerifier { records: vec![record.clone()], provider };
             let check = |certificate: &CertificateDer<'_>| {
-                let name = ServerName::try_from("else.test").unwrap();
-                verifier.verify_server_cert(certificate, &[], &name, &[], UnixTime::now()).is_ok()
+                verify_certificate(vec![record.clone()], certificate, b"")
             };
             assert_eq!((check(&right), check(&other)), (trusted, false), "{record:?}");
         }

@@ -1,10 +1,10 @@
-//! DKIM signing. Mail from local users is signed when it is sent, because only then is it in its
-//! final form, and a queued message can be older than the key.
+//! DKIM signing. Mail from local users and DSNs are signed when they are sent, because only then
+//! are they in their final form, and a queued message can be older than the key.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use posthouse_directory::{DomainId, RelayDkim};
+use posthouse_directory::{Domain, DomainId, RelayDkim};
 use posthouse_filter::dkim::{DkimKeys, DomainSigner};
 use posthouse_mime::{Header, parse_addresses};
 
@@ -33,20 +33,20 @@ pub(super) fn is_locally_submitted(header: &Header<'_>) -> bool {
 }
 
 impl QueueContext {
-    /// Returns the DKIM-Signature fields for a locally submitted message, or an empty string if it
-    /// is not signed.
-    pub(super) async fn dkim_signatures(&self, message: &[u8], dkim: RelayDkim) -> String {
+    /// Returns the DKIM-Signature fields for a message with this envelope sender, or an empty
+    /// string if it is not signed.
+    pub(super) async fn dkim_signatures(
+        &self,
+        message: &[u8],
+        sender: &str,
+        dkim: RelayDkim,
+    ) -> String {
         let sign = match dkim {
             RelayDkim::Both => DomainSigner::sign,
             RelayDkim::Rsa => DomainSigner::sign_for_relay,
             RelayDkim::None => return String::new(),
         };
-        let header = Header::parse(message);
-        let by_user = is_locally_submitted(&header);
-        let from = header.all("From").next().filter(|_| by_user).map(|field| header.text(&field));
-        let Some(from) = from else { return String::new() };
-        let host = parse_addresses(&from, 1).into_iter().find_map(|one| one.host);
-        let Some(domain) = host.and_then(|host| self.directory.domain_by_name(&host)) else {
+        let Some(domain) = self.signing_domain(&Header::parse(message), sender) else {
             return String::new();
         };
         let Some(signer) = self.signer(domain.id, &domain.name).await else { return String::new() };
@@ -54,6 +54,25 @@ impl QueueContext {
             tracing::warn!(target: "warning", domain = %domain.name, error, "cannot add a DKIM signature to a message");
             String::new()
         })
+    }
+
+    /// Returns the domain that signs a message, or `None` if the message originated elsewhere.
+    fn signing_domain(&self, header: &Header<'_>, sender: &str) -> Option<Arc<Domain>> {
+        let from = header.text(&header.all("From").next()?);
+        let host = parse_addresses(&from, 1).into_iter().find_map(|one| one.host)?;
+        if is_locally_submitted(header) {
+            return self.directory.domain_by_name(&host);
+        }
+        // Every message that this server has accepted has a Received field, so a sender cannot
+        // obtain a signature by imitating a DSN.
+        if !sender.is_empty() || header.all("Received").next().is_some() {
+            return None;
+        }
+        // The author of a DSN is at a node's host name. The signature of a parent domain is aligned
+        // with that name for DMARC.
+        let parents = std::iter::successors(Some(&*host), |name| Some(name.split_once('.')?.1));
+        let primary = self.directory.cluster_name();
+        parents.chain([primary.as_str()]).find_map(|name| self.directory.domain_by_name(name))
     }
 
     /// Returns the signer for a domain. A key is not used until its public key is published in DNS.

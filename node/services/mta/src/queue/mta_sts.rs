@@ -24,7 +24,10 @@ use super::{QueueContext, http_client};
 /// The ephemeral key space in which policies are stored.
 const POLICY_SPACE: &str = "mta-sts";
 /// How long this node caches the result of a policy lookup.
-const LOCAL_CACHE_TTL: Duration = Duration::from_secs(3600);
+pub(super) const LOCAL_CACHE_TTL: Duration = Duration::from_secs(3600);
+/// The age in seconds at which a policy is fetched again even if its id is unchanged. Otherwise an
+/// attacker would only have to block the one request that follows its expiry (RFC 8461 §10.2).
+const REFRESH_AGE: u64 = 24 * 3600;
 /// The timeout and size limit for fetching a policy (RFC 8461 §3.3).
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_POLICY_SIZE: usize = 64 << 10;
@@ -45,6 +48,9 @@ pub(crate) struct StsPolicy {
     pub(crate) mx: Vec<String>,
     /// The lifetime of the policy in seconds.
     pub(crate) max_age: u64,
+    /// The time of the last fetch, in milliseconds since the Unix epoch.
+    #[serde(default)]
+    fetched: u64,
 }
 
 impl StsPolicy {
@@ -63,9 +69,20 @@ impl StsPolicy {
             _ => return None,
         };
         let hosts = fields.iter().filter(|(name, _)| *name == "mx").take(MAX_HOSTS);
-        let mx: Vec<String> = hosts.map(|(_, host)| host.to_ascii_lowercase()).collect();
+        let mx: Vec<String> =
+            hosts.map(|(_, host)| host.trim_end_matches('.').to_ascii_lowercase()).collect();
         let max_age = first("max_age")?.parse::<u64>().ok()?.min(MAX_AGE);
-        (!enforce || !mx.is_empty()).then(|| Self { id: id.to_owned(), enforce, mx, max_age })
+        (!enforce || !mx.is_empty()).then(|| Self {
+            id: id.to_owned(),
+            enforce,
+            mx,
+            max_age,
+            fetched: 0,
+        })
+    }
+
+    fn is_refresh_due(&self, now: Timestamp) -> bool {
+        now.0.saturating_sub(self.fetched) / 1000 >= REFRESH_AGE.min(self.max_age / 2)
     }
 
     /// Returns whether the policy permits this MX host.
@@ -106,7 +123,24 @@ impl QueueContext {
         {
             return policy;
         }
+        self.update_policy(domain).await
+    }
+
+    /// Refreshes the policies that this node has used, so that they do not expire between messages.
+    pub(super) async fn refresh_policies(&self) {
+        let now = self.env.clock.now();
+        let mut due = self.sts.cached.lock().clone();
+        due.retain(|_, (_, policy)| {
+            policy.as_ref().is_some_and(|policy| policy.enforce && policy.is_refresh_due(now))
+        });
+        for domain in due.keys() {
+            self.update_policy(domain).await;
+        }
+    }
+
+    async fn update_policy(&self, domain: &str) -> Option<Arc<StsPolicy>> {
         let policy = self.discover_policy(domain).await.map(Arc::new);
+        let now = self.env.clock.monotonic();
         let mut cached = self.sts.cached.lock();
         if cached.len() >= MAX_CACHED_DOMAINS {
             cached.clear();
@@ -121,10 +155,11 @@ impl QueueContext {
         let records = self.resolver.txt_records(&format!("_mta-sts.{domain}")).await;
         let mut records = records.iter().filter(|text| text.starts_with("v=STSv1"));
         // Unless there is exactly one record, the cached policy remains in effect (RFC 8461 §3.1).
-        let (Some(record), None) = (records.next(), records.next()) else { return stored };
-        let id = record.split(';').find_map(|field| field.trim().strip_prefix("id="));
-        let Some(id) = id.map(str::trim) else { return stored };
-        if stored.as_ref().is_some_and(|stored| stored.id == id) {
+        let record = records.next().filter(|_| records.next().is_none());
+        let id = record.and_then(|text| text.split(';').find_map(|f| f.trim().strip_prefix("id=")));
+        let id = id.or(stored.as_ref().map(|stored| stored.id.as_str()))?.trim().to_owned();
+        let now = self.env.clock.now();
+        if stored.as_ref().is_some_and(|stored| stored.id == id && !stored.is_refresh_due(now)) {
             return stored;
         }
         let text = match timeout(FETCH_TIMEOUT, self.fetch_policy(domain)).await {
@@ -135,12 +170,13 @@ impl QueueContext {
             }
             Err(_) => return stored,
         };
-        let Some(policy) = StsPolicy::parse(id, &text) else { return stored };
+        let Some(policy) = StsPolicy::parse(&id, &text) else { return stored };
+        let policy = StsPolicy { fetched: now.0, ..policy };
         let change = Change::PutEphemeral {
             space: POLICY_SPACE.to_owned(),
             key: domain.as_bytes().to_vec(),
             value: serde_json::to_vec(&policy).ok(),
-            expires: Timestamp(self.env.clock.now().0 + policy.max_age * 1000),
+            expires: Timestamp(now.0 + policy.max_age * 1000),
             only_new: false,
         };
         if let Err(error) =
@@ -214,6 +250,8 @@ mod tests {
         ] {
             assert_eq!(policy.allows(host), allowed, "{host}");
         }
+        let absolute = StsPolicy::parse("1", &TEXT.replace(".test", ".test.")).unwrap();
+        assert!(absolute.allows("mail.x.test") && absolute.allows("a.y.test"));
         assert!(!StsPolicy::parse("1", &TEXT.replace("enforce", "testing")).unwrap().enforce);
         for bad in ["", "version: STSv2", "version: STSv1\nmode: enforce\nmax_age: 1", "<html>"] {
             assert_eq!(StsPolicy::parse("1", bad), None, "{bad}");

@@ -7,12 +7,14 @@ use std::{
     sync::Arc,
 };
 
+use hickory_resolver::proto::rr::RecordType;
 use posthouse_directory::key;
 use posthouse_net::dns::NextHops;
 use posthouse_smtp_proto::Address;
 
 use super::{
     QueueContext,
+    dnssec::{DnssecAnswer, ValidatingResolver},
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 
@@ -25,7 +27,7 @@ impl QueueContext {
         let failed = |status: &str, text: &str| {
             Err(DeliveryOutcome::Failed(DeliveryFailure::local(status, text)))
         };
-        match self.resolver.next_hops(domain, &self.host).await {
+        match self.next_hops(domain).await.unwrap_or_else(NextHops::Unavailable) {
             NextHops::Hosts(hosts) => Ok(hosts),
             NextHops::NullMx => failed("5.1.10", "the domain does not accept mail (null MX)"),
             NextHops::NoDomain => {
@@ -37,6 +39,25 @@ impl QueueContext {
                 Err(DeliveryOutcome::Deferred(DeliveryFailure::local("4.4.3", text)))
             }
         }
+    }
+
+    /// Takes the hosts from the validated MX records if they are signed (RFC 7672 §2.2.1).
+    async fn next_hops(&self, domain: &str) -> Result<NextHops, String> {
+        // This lookup comes first, because it finds out which name server is responsive.
+        let unvalidated = self.resolver.next_hops(domain, &self.host).await;
+        if !matches!(unvalidated, NextHops::Unavailable(_))
+            && let Some(dns) = self.validating_resolver().await?
+            && let DnssecAnswer::Secure { records, .. } = dns.lookup(domain, RecordType::MX).await?
+        {
+            return Ok(NextHops::from_mx(&records, &self.host));
+        }
+        Ok(unvalidated)
+    }
+
+    /// Returns `None` if this node's name server does not return DNSSEC signatures.
+    pub(super) async fn validating_resolver(&self) -> Result<Option<ValidatingResolver>, String> {
+        let Some(server) = self.resolver.first_address() else { return Ok(None) };
+        self.dnssec.get(server, self.env.clock.monotonic()).await
     }
 }
 

@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     client::{ClientError, SmtpClient},
     relay::{RelayTarget, Transcript},
+    relay_token::TokenCache,
 };
 
 /// The timeout for a whole probe. It is short because an SMTP client or an administrator is
@@ -48,6 +49,13 @@ pub(crate) struct Prober<'a> {
 }
 
 impl Prober<'_> {
+    /// Builds the connection parameters. An access token is always requested from the provider, so
+    /// that a test covers the client secret.
+    async fn target(&self, relay: Relay) -> Result<RelayTarget, String> {
+        let tokens = TokenCache::default();
+        RelayTarget::from_config(relay, Some(self.auth), &tokens, Duration::ZERO).await
+    }
+
     async fn connect(&self, relay: &RelayTarget) -> Result<SmtpClient, String> {
         let addresses = match relay.host.parse() {
             Ok(address) => vec![address],
@@ -69,8 +77,7 @@ impl Prober<'_> {
     /// Checks with a callout whether the server accepts `recipient`.
     pub(crate) async fn verify_recipient(&self, relay: Relay, recipient: &str) -> CalloutResult {
         let probe = async {
-            let relay = RelayTarget::from_config(relay, Some(self.auth))
-                .map_err(CalloutResult::Unavailable)?;
+            let relay = self.target(relay).await.map_err(CalloutResult::Unavailable)?;
             let mut client = self.connect(&relay).await.map_err(CalloutResult::Unavailable)?;
             let unavailable = |error: ClientError| CalloutResult::Unavailable(error.to_string());
             let from = client.command("MAIL FROM:<>\r\n").await.map_err(unavailable)?;
@@ -114,10 +121,8 @@ impl Prober<'_> {
     async fn run_commands(&self, relay: Relay, commands: &[String]) -> ConnectionTest {
         let transcript = Transcript::default();
         let probe = async {
-            let relay = RelayTarget {
-                transcript: Some(transcript.clone()),
-                ..RelayTarget::from_config(relay, Some(self.auth))?
-            };
+            let relay =
+                RelayTarget { transcript: Some(transcript.clone()), ..self.target(relay).await? };
             let mut client = self.connect(&relay).await?;
             for command in commands {
                 let response = client.command(command).await.map_err(|error| error.to_string())?;

@@ -5,7 +5,7 @@ use posthouse_filter::auth_results;
 
 use super::{
     QueueContext,
-    client::{ClientError, SmtpClient},
+    client::ClientError,
     mx_lookup::{Candidate, Candidates},
     recipient_status::RecipientStatuses,
     relay::RelayTarget,
@@ -148,9 +148,11 @@ impl QueueContext {
         job: &DomainDelivery<'_>,
         statuses: &mut RecipientStatuses,
     ) -> DeliveryOutcome {
-        let relay = match self.relay(job.domain, &job.active.entry.envelope.sender) {
-            Ok(relay) => relay,
-            Err(text) => {
+        let sender = &job.active.entry.envelope.sender;
+        let relay = match self.stop.run_until_cancelled(self.relay(job.domain, sender)).await {
+            None => return DeliveryOutcome::NotAttempted,
+            Some(Ok(relay)) => relay,
+            Some(Err(text)) => {
                 let text = format!("the smart host cannot be used: {text}");
                 return DeliveryOutcome::Deferred(DeliveryFailure::local("4.3.5", text));
             }
@@ -181,7 +183,7 @@ impl QueueContext {
             Ok(message) => {
                 let message = strip_delivery_fields(&message.0);
                 let dkim = relay.as_ref().map_or(RelayDkim::Both, |relay| relay.dkim);
-                let signatures = self.dkim_signatures(message, dkim).await;
+                let signatures = self.dkim_signatures(message, sender, dkim).await;
                 // Internal header fields must not leave this server.
                 let own = auth_results::strip_internal(message);
                 let message = [signatures.as_bytes(), own.as_deref().unwrap_or(message)].concat();
@@ -203,13 +205,12 @@ impl QueueContext {
             let Some(candidate) = attempt.candidates.next().await else { break };
             let host = candidate.host.clone();
             let connected = match attempt.relay {
-                Some(relay) => {
-                    SmtpClient::connect_relay(candidate.address, &self.host, relay, &self.stop)
-                        .await
-                }
+                Some(relay) => self.connect_relay(candidate.address, relay).await,
                 None => match self.tls_policy(job.domain, &candidate.host).await {
                     TlsPolicy::Opportunistic => self.connect_opportunistic(&candidate, job).await,
-                    TlsPolicy::Verified(tls) => self.connect_verified(&candidate, tls).await,
+                    TlsPolicy::Required { tls, server_name } => {
+                        self.connect_with_tls(&candidate, tls, server_name).await
+                    }
                     TlsPolicy::Defer(failure) => {
                         attempt.tried += 1;
                         attempt.cause.add(FailureRank::Reply, failure);

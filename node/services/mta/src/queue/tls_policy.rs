@@ -7,7 +7,7 @@ use posthouse_directory::{RelayDkim, RelayTls};
 use super::{
     QueueContext,
     client::{ClientError, SmtpClient},
-    dane::DaneResult,
+    dane::{self, DaneResult},
     mx_lookup::Candidate,
     relay::RelayTarget,
     retry::DeliveryFailure,
@@ -18,7 +18,7 @@ pub(super) enum TlsPolicy {
     /// TLS is used if it is available.
     Opportunistic,
     /// TLS is mandatory, and the certificate must verify with this configuration.
-    Verified(Arc<rustls::ClientConfig>),
+    Required { tls: Arc<rustls::ClientConfig>, server_name: String },
     /// Mail must not be sent to this host, at least for now.
     Defer(DeliveryFailure),
 }
@@ -27,18 +27,18 @@ impl QueueContext {
     /// Returns the TLS policy for a host of `domain`. DANE takes precedence over MTA-STS
     /// (RFC 8461 §2).
     pub(super) async fn tls_policy(&self, domain: &str, host: &str) -> TlsPolicy {
-        let now = self.env.clock.monotonic();
-        let server = self.resolver.first_address();
-        match self.dane.lookup(server, (domain, host), now).await {
-            DaneResult::Required(tls) => return TlsPolicy::Verified(tls),
-            DaneResult::TempError(text) => {
+        let required = |tls, server_name| TlsPolicy::Required { tls, server_name };
+        let without_sts = match self.dane(domain, host).await {
+            Ok(DaneResult::Required { tls, base_domain }) => return required(tls, base_domain),
+            Ok(DaneResult::Unusable) => required(self.tls.clone(), host.to_owned()),
+            Ok(DaneResult::NotApplicable) => TlsPolicy::Opportunistic,
+            Err(text) => {
                 let text = format!("{host}: temporary failure of the TLSA lookup (DANE): {text}");
                 return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
             }
-            DaneResult::NotApplicable => {}
-        }
+        };
         let Some(policy) = self.policy(domain).await.filter(|policy| policy.enforce) else {
-            return TlsPolicy::Opportunistic;
+            return without_sts;
         };
         if !policy.allows(host) {
             let text =
@@ -46,19 +46,30 @@ impl QueueContext {
             return TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text));
         }
         match self.sts.tls() {
-            Ok(tls) => TlsPolicy::Verified(tls),
+            Ok(tls) => required(tls, host.to_owned()),
             Err(text) => TlsPolicy::Defer(DeliveryFailure::local("4.7.5", text)),
         }
     }
 
-    /// Connects with mandatory TLS and certificate verification.
-    pub(super) async fn connect_verified(
+    async fn dane(&self, domain: &str, host: &str) -> Result<DaneResult, String> {
+        if domain.starts_with('[') {
+            return Ok(DaneResult::NotApplicable);
+        }
+        match self.validating_resolver().await? {
+            Some(dns) => dane::lookup(&dns, domain, host).await,
+            None => Ok(DaneResult::NotApplicable),
+        }
+    }
+
+    /// Connects with mandatory TLS.
+    pub(super) async fn connect_with_tls(
         &self,
         to: &Candidate,
         tls: Arc<rustls::ClientConfig>,
+        server_name: String,
     ) -> Result<SmtpClient, ClientError> {
         let relay = RelayTarget {
-            host: to.host.to_string(),
+            host: server_name,
             port: to.address.port(),
             tls_mode: RelayTls::StartTls,
             tls,

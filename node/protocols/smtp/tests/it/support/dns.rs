@@ -11,20 +11,38 @@ use hickory_resolver::proto::{
     dnssec::{
         DnssecSigner, SigningKey, TrustAnchors,
         crypto::Ed25519SigningKey,
-        rdata::{DNSKEY, DNSSECRData, RRSIG},
+        rdata::{DNSKEY, DNSSECRData, NSEC, RRSIG},
     },
     op::{Message, MessageType, ResponseCode},
     rr::{
         DNSClass, Name, RData, Record, RecordSet, RecordType,
         rdata::{
-            CNAME, MX, PTR, TLSA, TXT,
+            CNAME, MX, NS, PTR, TLSA, TXT,
             tlsa::{CertUsage, Matching, Selector},
         },
     },
 };
 use tokio::net::UdpSocket;
 
-type Table = HashMap<String, Vec<RData>>;
+/// The zone that has no signatures even after [`MockDns::sign`].
+const UNSIGNED_ZONE: &str = "unsigned.test";
+
+/// A way in which the responses for one name and type are wrong.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Fault {
+    /// Queries that request signatures get SERVFAIL.
+    ServFail,
+    NoSignature,
+    /// Queries that do not request signatures get this MX host.
+    ForgedMx(&'static str),
+}
+
+#[derive(Default)]
+struct Table {
+    records: HashMap<String, Vec<RData>>,
+    faults: HashMap<(String, RecordType), Option<Fault>>,
+    queried: Vec<String>,
+}
 
 /// Answers queries from its table and returns NXDOMAIN for other names. Names in `broken.test` and
 /// TLSA names in `unsure.test` get SERVFAIL.
@@ -53,7 +71,7 @@ impl MockDns {
             let mut buffer = [0; 2048];
             while let Ok((count, peer)) = socket.recv_from(&mut buffer).await {
                 let Ok(query) = Message::from_vec(&buffer[..count]) else { continue };
-                let answer = answer(query, &table.lock().unwrap(), signer.get());
+                let answer = answer(query, &mut table.lock().unwrap(), signer.get());
                 // The delays run concurrently, so a retransmitted query does not postpone later responses.
                 let socket = socket.clone();
                 tokio::spawn(async move {
@@ -74,6 +92,7 @@ impl MockDns {
         anchors.insert(&public);
         let record = DNSKEY::from_key(&public);
         self.add("", RData::DNSSEC(DNSSECRData::DNSKEY(record.clone())));
+        self.add(UNSIGNED_ZONE, RData::NS(NS(Name::from_ascii("ns.test.").unwrap())));
         let signer =
             DnssecSigner::new(record, Box::new(key), Name::root(), Duration::from_secs(3600));
         assert!(self.signer.set(signer).is_ok());
@@ -93,8 +112,20 @@ impl MockDns {
         self.add(&format!("_25._tcp.{host}"), RData::TLSA(record));
     }
 
-    fn add(&self, name: &str, data: RData) {
-        self.table.lock().unwrap().entry(name.to_owned()).or_default().push(data);
+    pub fn add(&self, name: &str, data: RData) {
+        self.table.lock().unwrap().records.entry(name.to_owned()).or_default().push(data);
+    }
+
+    pub fn remove(&self, name: &str) {
+        self.table.lock().unwrap().records.remove(name);
+    }
+
+    pub fn set_fault(&self, name: &str, kind: RecordType, fault: Option<Fault>) {
+        self.table.lock().unwrap().faults.insert((name.to_owned(), kind), fault);
+    }
+
+    pub fn was_queried(&self, name: &str) -> bool {
+        self.table.lock().unwrap().queried.iter().any(|one| one == name)
     }
 
     /// Adds an MX record for `domain`. An empty host gives the null MX.
@@ -131,36 +162,56 @@ impl MockDns {
     }
 }
 
-fn answer(query: Message, table: &Table, signer: Option<&DnssecSigner>) -> Vec<u8> {
+fn answer(query: Message, table: &mut Table, signer: Option<&DnssecSigner>) -> Vec<u8> {
     let mut response = query.clone();
     response.metadata.message_type = MessageType::Response;
-    let question = query.queries[0].clone();
-    let name = question.name().to_ascii().trim_end_matches('.').to_ascii_lowercase();
-    match table.get(&name) {
-        _ if name.ends_with("broken.test")
-            || name.starts_with("_25.") && name.ends_with("unsure.test") =>
-        {
-            response.metadata.response_code = ResponseCode::ServFail
+    let (owner, kind) = (query.queries[0].name(), query.queries[0].query_type());
+    let name = owner.to_ascii().trim_end_matches('.').to_ascii_lowercase();
+    table.queried.push(name.clone());
+    let fault = table.faults.get(&(name.clone(), kind)).copied().flatten();
+    let is_validated = query.edns.as_ref().is_some_and(|edns| edns.flags().dnssec_ok);
+    let is_unsigned = name.ends_with(UNSIGNED_ZONE) && kind != RecordType::DS;
+    let signer =
+        signer.filter(|_| is_validated && !is_unsigned && fault != Some(Fault::NoSignature));
+    let stored = table.records.get(&name);
+    let all = || stored.into_iter().flatten();
+    let found: Vec<RData> = match fault {
+        Some(Fault::ForgedMx(host)) if !is_validated => {
+            vec![RData::MX(MX::new(0, Name::from_ascii(host).unwrap()))]
         }
-        None => response.metadata.response_code = ResponseCode::NXDomain,
-        Some(records) => {
-            let mut set = RecordSet::new(question.name().clone(), question.query_type(), 0);
-            for data in records.iter().filter(|data| matches_type(data, question.query_type())) {
-                let record = Record::from_rdata(question.name().clone(), 0, data.clone());
-                if data.record_type() == question.query_type() {
-                    set.insert(record.clone(), 0);
-                }
-                response.add_answer(record);
-            }
-            if let Some(signer) = signer.filter(|_| !set.is_empty()) {
-                let now = time::OffsetDateTime::now_utc() - Duration::from_secs(60);
-                let signature = RRSIG::from_rrset(&set, DNSClass::IN, now, signer).unwrap();
-                let data = RData::DNSSEC(DNSSECRData::RRSIG(signature));
-                response.add_answer(Record::from_rdata(question.name().clone(), 0, data));
-            }
-        }
+        _ => all().filter(|data| matches_type(data, kind)).cloned().collect(),
+    };
+    if name.ends_with("broken.test")
+        || name.starts_with("_25.") && name.ends_with("unsure.test")
+        || fault == Some(Fault::ServFail) && is_validated
+    {
+        response.metadata.response_code = ResponseCode::ServFail;
+    } else if !found.is_empty() {
+        response.add_answers(record_set(owner, found, signer));
+    } else if signer.is_some() {
+        // An NSEC record that covers only this name denies the type, as in RFC 9824.
+        let next = owner.prepend_label(&[0][..]).unwrap();
+        let denial = NSEC::new_cover_self(next, all().map(RData::record_type));
+        let denial = vec![RData::DNSSEC(DNSSECRData::NSEC(denial))];
+        response.add_authorities(record_set(owner, denial, signer));
+    } else if stored.is_none() {
+        response.metadata.response_code = ResponseCode::NXDomain;
     }
     response.to_vec().unwrap()
+}
+
+/// Returns the records of one name, followed by their signature if there is a signer.
+fn record_set(owner: &Name, data: Vec<RData>, signer: Option<&DnssecSigner>) -> Vec<Record> {
+    let record = |data| Record::from_rdata(owner.clone(), 0, data);
+    let mut records: Vec<Record> = data.into_iter().map(record).collect();
+    if let Some(signer) = signer {
+        let mut set = RecordSet::new(owner.clone(), records[0].record_type(), 0);
+        set.set_records(records.clone());
+        let now = time::OffsetDateTime::now_utc() - Duration::from_secs(60);
+        let signature = RRSIG::from_rrset(&set, DNSClass::IN, now, signer).unwrap();
+        records.push(record(RData::DNSSEC(DNSSECRData::RRSIG(signature))));
+    }
+    records
 }
 
 fn matches_type(data: &RData, wanted: RecordType) -> bool {

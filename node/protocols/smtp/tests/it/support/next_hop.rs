@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpSocket, TcpStream},
@@ -106,8 +107,17 @@ pub struct NextHop {
 
 impl NextHop {
     pub async fn start(ip: &str, port: u16, script: Script) -> Self {
+        let tls = super::self_signed_tls(&[super::HOST, "relay.test"]);
+        Self::with_certificate(ip, port, script, tls).await
+    }
+
+    pub async fn with_certificate(
+        ip: &str,
+        port: u16,
+        script: Script,
+        (tls, certificate): (posthouse_auth::ServerTls, String),
+    ) -> Self {
         let listener = TcpListener::bind((ip, port)).await.unwrap();
-        let (tls, certificate) = super::self_signed_tls(&[super::HOST, "relay.test"]);
         let hop = Self { certificate, tls, seen: Arc::default(), stall: Arc::default() };
         let serving = hop.clone();
         tokio::spawn(async move {
@@ -241,6 +251,10 @@ impl NextHop {
                     reply
                 }
                 "QUIT" => "221 bye".to_owned(),
+                "AUTH" if line.len() > 512 => "500 5.5.2 line too long".to_owned(),
+                "AUTH" if command == "AUTH XOAUTH2" => "334 ".to_owned(),
+                _ if command.contains("dXNlcj1") => xoauth2_reply(&command),
+                "" => "535 5.7.8 the token is not valid".to_owned(),
                 // AUTH LOGIN prompts for the user name and then for the password.
                 "AUTH" if command == "AUTH LOGIN" => {
                     login_prompts = 2;
@@ -269,6 +283,19 @@ impl NextHop {
                 return None;
             }
         }
+    }
+}
+
+/// Accepts the tokens of the user `company` that start with `valid`, and quotes those that start
+/// with `echo`. Other tokens get the challenge that describes an error.
+fn xoauth2_reply(command: &str) -> String {
+    let message = STANDARD.decode(command.trim_start_matches("AUTH XOAUTH2 ")).unwrap();
+    let message = String::from_utf8(message).unwrap();
+    let token = message.strip_prefix("user=company\x01auth=Bearer ").unwrap();
+    match token.strip_suffix("\x01\x01").unwrap() {
+        token if token.starts_with("valid") => "235 welcome".to_owned(),
+        token if token.starts_with("echo") => format!("535-{token}\r\n535 {command}"),
+        _ => format!("334 {}", STANDARD.encode(r#"{"status":"401"}"#)),
     }
 }
 
