@@ -135,6 +135,11 @@ impl MailControl for MailService {
         self.verified.lock().contains(&domain)
     }
 
+    fn mx_hosts(&self, domain: String) -> BoxFuture<Option<Vec<String>>> {
+        let mta = self.mta.clone();
+        Box::pin(async move { mta.mx_hosts(&domain).await })
+    }
+
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest> {
         let mta = self.mta.clone();
         Box::pin(async move {

@@ -53,10 +53,12 @@ use posthouse_http::{WebUi, autodiscover_router, kdc_proxy_router, mta_sts_route
 /// Builds the routes of a configured node: the web UI, `/api/v1`, `/metrics`, `/healthz` and
 /// `/readyz`.
 pub fn router(context: Arc<HttpContext>, ui: &'static WebUi) -> Router {
+    let mail = context.mail.clone();
+    let lookup_mx = move |domain| mail.mx_hosts(domain);
     web_ui::with_common_layers(
         api::router(context.clone())
             .merge(health::router(context.clone()))
-            .merge(mta_sts_router(context.directory.clone(), context.host.clone()))
+            .merge(mta_sts_router(context.directory.clone(), context.host.clone(), lookup_mx))
             .merge(autodiscover_router(&context.host))
             .merge(kdc_proxy_router(context.directory.clone(), context.env.clone())),
         ui,

@@ -18,6 +18,8 @@ pub trait MailControl: Send + Sync {
     fn missing_records(&self) -> Vec<String>;
     /// Returns whether the last check found all required records of the domain to be correct.
     fn has_verified_records(&self, domain: DomainId) -> bool;
+    /// Looks up the MX hosts of a domain. Returns `None` if the lookup fails.
+    fn mx_hosts(&self, domain: String) -> BoxFuture<Option<Vec<String>>>;
     /// Authenticates at a relay host and checks whether it accepts the recipient. No mail is sent.
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest>;
     /// Polls a server with ETRN.
@@ -55,6 +57,10 @@ impl MailControl for NoMail {
 
     fn has_verified_records(&self, _: DomainId) -> bool {
         false
+    }
+
+    fn mx_hosts(&self, _: String) -> BoxFuture<Option<Vec<String>>> {
+        Box::pin(ready(Some(Vec::new())))
     }
 
     fn test_relay(&self, _: Relay, _: String, _: String) -> BoxFuture<RelayTest> {
