@@ -123,7 +123,10 @@ pub use recoverable_items::{
     MailboxAuditList, OriginalFolderView, RecoverableFolderList, RecoverableFolderView,
     RecoverableItemList, RecoverableItemView, RecoveryResultView,
 };
-pub use relay::{DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView};
+pub use relay::{
+    DkimSignatures, RelayInput, RelayOAuthClient, RelayTest, RelayTestInput, RelayTlsMode,
+    RelayView,
+};
 pub use resolve::{ResolutionView, StepView, TargetView};
 pub use resources::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 pub use retained_mailboxes::{RetainedMailboxPage, RetainedMailboxView, TransferTargetInput};

@@ -1,6 +1,6 @@
 //! Relay hosts (smart hosts) and the other SMTP servers that a node connects to.
 
-use posthouse_directory::{Relay, RelayDkim, RelayTls};
+use posthouse_directory::{Relay, RelayDkim, RelayOAuth, RelayTls};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -29,6 +29,20 @@ pub enum DkimSignatures {
     None,
 }
 
+/// The OAuth client that obtains access tokens for XOAUTH2 authentication with the client
+/// credentials grant.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RelayOAuthClient {
+    /// The HTTPS URL of the token endpoint.
+    pub token_url: String,
+    /// The client ID, which Microsoft calls the application ID.
+    pub client_id: String,
+    /// The scope of the token. If it is empty, the scope of Microsoft 365 is used.
+    #[serde(default)]
+    pub scope: String,
+}
+
 /// A relay host, without its password.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct RelayView {
@@ -44,11 +58,16 @@ pub struct RelayView {
     pub user: String,
     /// The DKIM signatures that are added to mail sent through this host.
     pub dkim: DkimSignatures,
+    /// The OAuth client, if the user authenticates with XOAUTH2.
+    pub oauth: Option<RelayOAuthClient>,
+    /// The domain that SPF records must include for this host; empty if none was entered.
+    #[serde(default)]
+    pub spf_include: String,
 }
 
 impl From<Relay> for RelayView {
     fn from(relay: Relay) -> Self {
-        let Relay { host, port, tls, ca, user, dkim, .. } = relay;
+        let Relay { host, port, tls, ca, user, dkim, oauth, spf_include, .. } = relay;
         let tls = match tls {
             RelayTls::StartTls => RelayTlsMode::StartTls,
             RelayTls::Tls => RelayTlsMode::Tls,
@@ -59,7 +78,12 @@ impl From<Relay> for RelayView {
             RelayDkim::Rsa => DkimSignatures::Rsa,
             RelayDkim::None => DkimSignatures::None,
         };
-        Self { host, port, tls, ca, user, dkim }
+        let oauth = oauth.map(|RelayOAuth { token_url, client_id, scope, .. }| RelayOAuthClient {
+            token_url,
+            client_id,
+            scope,
+        });
+        Self { host, port, tls, ca, user, dkim, oauth, spf_include }
     }
 }
 
@@ -79,11 +103,18 @@ pub struct RelayInput {
     pub ca: String,
     /// The user name for SMTP authentication; empty for no authentication.
     pub user: String,
-    /// The password. If omitted, the stored password is kept.
+    /// The password, or the client secret if `oauth` is set. If omitted, the stored one is kept.
     pub password: Option<String>,
     /// The DKIM signatures to add. If the field is omitted, the stored value is kept; a new relay host starts with `rsa`. The field
     /// does not apply to ETRN servers, to which no mail is sent.
     pub dkim: Option<DkimSignatures>,
+    /// The OAuth client for XOAUTH2 authentication. If omitted, the user authenticates with a password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oauth: Option<RelayOAuthClient>,
+    /// The domain that the provider names for the `include:` mechanism of SPF records. If omitted, the stored value is kept as long as
+    /// the host stays the same. Well-known providers are recognised without it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spf_include: Option<String>,
 }
 
 /// A relay host test.

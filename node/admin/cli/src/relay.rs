@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand, ValueEnum};
 use posthouse_api_types::{
-    DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView,
+    DkimSignatures, RelayInput, RelayOAuthClient, RelayTest, RelayTestInput, RelayTlsMode,
+    RelayView,
 };
 
 use super::{CliSession, client::ApiResponse};
@@ -71,7 +72,32 @@ impl SmtpServerArguments {
             TlsMode::None => RelayTlsMode::None,
         };
         let user = user.unwrap_or_default();
-        Ok(RelayInput { host: name, port, tls, ca, user, password, dkim: None })
+        Ok(RelayInput { host: name, port, tls, ca, user, password, ..RelayInput::default() })
+    }
+}
+
+/// The OAuth client for XOAUTH2 authentication.
+#[derive(Debug, Args)]
+pub struct OAuthArguments {
+    /// Authenticate with XOAUTH2 and tokens from this endpoint. Enter the client secret as the
+    /// password.
+    #[arg(long, value_name = "URL", requires_all = ["user", "oauth_client_id"])]
+    oauth_token_url: Option<String>,
+    /// OAuth client ID (application ID).
+    #[arg(long, value_name = "ID", requires = "oauth_token_url")]
+    oauth_client_id: Option<String>,
+    /// OAuth scope. The default is that of Microsoft 365.
+    #[arg(long, value_name = "SCOPE", requires = "oauth_token_url")]
+    oauth_scope: Option<String>,
+}
+
+impl OAuthArguments {
+    fn into_client(self) -> Option<RelayOAuthClient> {
+        Some(RelayOAuthClient {
+            token_url: self.oauth_token_url?,
+            client_id: self.oauth_client_id?,
+            scope: self.oauth_scope.unwrap_or_default(),
+        })
     }
 }
 
@@ -99,6 +125,11 @@ pub enum RelayCommand {
         #[arg(long, value_enum)]
         dkim: Option<DkimMode>,
         #[command(flatten)]
+        oauth: Box<OAuthArguments>,
+        /// The domain that the provider names for the include mechanism of SPF records.
+        #[arg(long, value_name = "DOMAIN")]
+        spf_include: Option<String>,
+        #[command(flatten)]
         whose: RelayScope,
     },
     /// Authenticate to the smart host and check that it accepts a recipient, without sending mail.
@@ -118,13 +149,14 @@ pub(super) async fn relay(session: &CliSession, command: RelayCommand) -> Result
         RelayCommand::Show(whose) => {
             session.print_object(&session.get(&path(session, &whose).await?).await?)
         }
-        RelayCommand::Set { server, dkim, whose } => {
+        RelayCommand::Set { server, dkim, oauth, spf_include, whose } => {
             let dkim = dkim.map(|dkim| match dkim {
                 DkimMode::Both => DkimSignatures::Both,
                 DkimMode::Rsa => DkimSignatures::Rsa,
                 DkimMode::None => DkimSignatures::None,
             });
-            let input = RelayInput { dkim, ..server.into_input()? };
+            let oauth = oauth.into_client();
+            let input = RelayInput { dkim, oauth, spf_include, ..server.into_input()? };
             let relay = session.put_as::<RelayView>(&path(session, &whose).await?, &input).await?;
             let text = format!("Outbound mail is sent through {}:{}.", input.host, relay.port);
             session.print_success(&text, &relay.json)

@@ -3,16 +3,20 @@
 
 use std::sync::Arc;
 
-use axum::{Json, extract::State};
+use axum::{Json, extract::State, http::Uri};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    DkimSignatures, RelayInput, RelayTest, RelayTestInput, RelayTlsMode, RelayView,
+    DkimSignatures, RelayInput, RelayOAuthClient, RelayTest, RelayTestInput, RelayTlsMode,
+    RelayView,
 };
-use posthouse_directory::{Change, DomainId, Relay, RelayDkim, RelayTls, name};
+use posthouse_directory::{Change, DomainId, Relay, RelayDkim, RelayOAuth, RelayTls, name};
 use uuid::Uuid;
 
 use super::domains;
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+
+/// The OAuth scope for SMTP submission to Microsoft 365.
+const MICROSOFT_SCOPE: &str = "https://outlook.office365.com/.default";
 
 fn view(relay: Option<Relay>) -> Json<RelayView> {
     Json(relay.unwrap_or_default().into())
@@ -50,15 +54,26 @@ pub(super) fn validate_relay(
         Some(DkimSignatures::None) => RelayDkim::None,
         None => before.as_ref().map(|before| before.dkim).unwrap_or_default(),
     };
-    let same = before.filter(|before| (&before.host, &before.user) == (&host, &user));
-    let password = match (input.password, same) {
+    let before = before.filter(|before| before.host == host);
+    let spf_include = match &input.spf_include {
+        Some(text) => validate_spf_include(text)?,
+        None => before.as_ref().map(|before| before.spf_include.clone()).unwrap_or_default(),
+    };
+    let oauth = input.oauth.map(|client| validate_oauth(client, &user)).transpose()?;
+    // A stored secret is reused only for the same host and user name.
+    let same = before.filter(|before| before.user == user);
+    let stored = same.and_then(|before| reusable_secret(before, oauth.as_ref()));
+    let secret = match (input.password, stored) {
         _ if user.is_empty() => Vec::new(),
         (Some(password), _) => context.auth.seal(Relay::SECRET_CONTEXT, password.as_bytes()),
-        // A stored password is reused only for the same host and user name.
-        (None, Some(before)) => before.password,
+        (None, Some(stored)) => stored,
         (None, None) => {
             return Err(Problem::invalid("password", "a password is required for authentication"));
         }
+    };
+    let (password, oauth) = match oauth {
+        Some(client) => (Vec::new(), Some(RelayOAuth { client_secret: secret, ..client })),
+        None => (secret, None),
     };
     let default_port = match (tls, user.is_empty()) {
         (RelayTls::Tls, _) => 465,
@@ -66,7 +81,59 @@ pub(super) fn validate_relay(
         (_, true) => 25,
     };
     let port = input.port.filter(|port| *port > 0).unwrap_or(default_port);
-    Ok(Some(Relay { host, port, tls, ca, user, password, dkim }))
+    Ok(Some(Relay { host, port, tls, ca, user, password, dkim, oauth, spf_include }))
+}
+
+/// Validates an OAuth client. The result has no secret yet.
+fn validate_oauth(client: RelayOAuthClient, user: &str) -> Result<RelayOAuth, Problem> {
+    if user.is_empty() {
+        return Err(Problem::invalid(
+            "user",
+            "enter the address of the mailbox that sends the mail",
+        ));
+    }
+    let token_url = validate::line("token_url", &client.token_url)?;
+    let is_https = token_url.parse::<Uri>().is_ok_and(|url| {
+        url.scheme_str() == Some("https")
+            && url.authority().is_some_and(|host| !host.as_str().contains('@'))
+    });
+    if !is_https {
+        return Err(Problem::invalid("token_url", "enter an https:// URL without a user name"));
+    }
+    let client_id = validate::line("client_id", &client.client_id)?;
+    if client_id.is_empty() {
+        return Err(Problem::invalid("client_id", "a client ID is required for OAuth"));
+    }
+    let scope = validate::line("scope", &client.scope)?;
+    let scope = if scope.is_empty() { MICROSOFT_SCOPE.to_owned() } else { scope };
+    Ok(RelayOAuth { token_url, client_id, scope, client_secret: Vec::new() })
+}
+
+/// Returns the stored secret if it would be sent to the same place as before.
+fn reusable_secret(before: Relay, oauth: Option<&RelayOAuth>) -> Option<Vec<u8>> {
+    match (before.oauth, oauth) {
+        (None, None) => Some(before.password),
+        (Some(old), Some(new)) => {
+            let is_same = old.token_url == new.token_url
+                && old.client_id == new.client_id
+                && old.scope == new.scope;
+            is_same.then_some(old.client_secret)
+        }
+        _ => None,
+    }
+}
+
+fn validate_spf_include(text: &str) -> Result<String, Problem> {
+    let text = validate::line("spf_include", text)?.to_ascii_lowercase();
+    let domain = text.trim_start_matches("include:").trim_end_matches('.');
+    // Unlike host names, these names often contain underscores.
+    if !domain.is_empty()
+        && (!domain.is_ascii() || name::domain(&domain.replace('_', "x")).is_none())
+    {
+        let text = "enter a domain name, such as _spf.provider.example";
+        return Err(Problem::invalid("spf_include", text));
+    }
+    Ok(domain.to_owned())
 }
 
 /// Applies a change and writes `text` to the audit log, atomically.

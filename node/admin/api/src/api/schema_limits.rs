@@ -19,7 +19,8 @@ const LINE_FIELDS: &[(&str, &[&str])] = &[
     ("JoinInput", &["computer", "ou", "names"]),
     ("LeaverMailInput", &["to"]),
     ("NewState", &["because"]),
-    ("RelayInput", &["host", "user"]),
+    ("RelayInput", &["host", "user", "spf_include"]),
+    ("RelayOAuthClient", &["token_url", "client_id", "scope"]),
     ("ResourceInput", &["place"]),
     ("SourceInput", &["directory_domain", "name", "controllers", "bind_name"]),
 ];

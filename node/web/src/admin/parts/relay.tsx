@@ -16,6 +16,11 @@ const TLS = [
   { value: "none", label: t("None (local network only)") },
 ];
 
+const AUTH = [
+  { value: "password", label: t("Password") },
+  { value: "oauth", label: "OAuth 2.0 (XOAUTH2)" },
+];
+
 const DKIM: { value: Relay["dkim"]; label: string }[] = [
   { value: "rsa", label: t("RSA only (recommended)") },
   { value: "both", label: t("RSA and Ed25519") },
@@ -24,13 +29,14 @@ const DKIM: { value: Relay["dkim"]; label: string }[] = [
 
 /** What a server's fields begin with. The password is never shown. */
 export function serverInput(found?: Relay): Input {
-  return { host: found?.host ?? "", port: found?.port || null, tls: (found?.tls ?? "starttls") as Input["tls"], user: found?.user ?? "", password: null, ca: found?.ca ?? "", dkim: found?.dkim ?? null };
+  return { host: found?.host ?? "", port: found?.port || null, tls: (found?.tls ?? "starttls") as Input["tls"], user: found?.user ?? "", password: null, ca: found?.ca ?? "", dkim: found?.dkim ?? null, oauth: found?.oauth ?? null, spf_include: found?.spf_include ?? null };
 }
 
 /** A server, and how to sign on there. */
 export function ServerFields(props: { value: Input; found?: Relay; without?: string; readOnly?: boolean; error: unknown; onChange: (value: Input) => void }) {
   const { value, readOnly, error } = props;
   const change = (part: Partial<Input>) => props.onChange({ ...value, ...part });
+  const { oauth } = value;
   const plain = { readOnly, autoCapitalize: "none", spellCheck: false } as const;
   return (
     <>
@@ -43,12 +49,24 @@ export function ServerFields(props: { value: Input; found?: Relay; without?: str
         <>
           <Select label={t("Encryption")} data={TLS} value={value.tls} allowDeselect={false} readOnly={readOnly} onChange={(tls) => change({ tls: (tls ?? "starttls") as Input["tls"] })} error={fieldError(error, "tls")} />
           <Group align="flex-start" grow>
-            <TextInput {...plain} label={t("Username")} description={t("Leave empty for no authentication.")} value={value.user} onChange={(e) => change({ user: e.currentTarget.value })} autoComplete="off" />
+            <TextInput {...plain} label={t("Username")} description={t("Leave empty for no authentication.")} value={value.user} onChange={(e) => change({ user: e.currentTarget.value, oauth: e.currentTarget.value.trim() === "" ? null : oauth })} autoComplete="off" />
             {value.user?.trim() !== "" && !readOnly && (
-              <PasswordInput label={t("Password")} description={props.found?.user ? t("Leave empty to keep the current password.") : t("The password for SMTP authentication.")} value={value.password ?? ""} error={fieldError(error, "password")}
+              <PasswordInput label={oauth ? t("Client secret") : t("Password")} description={props.found?.user ? t("Leave empty to keep the current password.") : t("The password for SMTP authentication.")} value={value.password ?? ""} error={fieldError(error, "password")}
                 onChange={(e) => change({ password: e.currentTarget.value === "" ? null : e.currentTarget.value })} autoComplete="new-password" />
             )}
           </Group>
+          {value.user?.trim() !== "" && (
+            <Select label={t("Authentication")} data={AUTH} value={oauth ? "oauth" : "password"} allowDeselect={false} readOnly={readOnly}
+              onChange={(method) => change({ oauth: method === "oauth" ? (oauth ?? { token_url: "", client_id: "", scope: "" }) : null })} />
+          )}
+          {oauth && (
+            <>
+              <TextInput {...plain} required label={t("Token endpoint")} placeholder="https://login.microsoftonline.com/TENANT/oauth2/v2.0/token" value={oauth.token_url} error={fieldError(error, "token_url")}
+                onChange={(e) => change({ oauth: { ...oauth, token_url: e.currentTarget.value } })} />
+              <TextInput {...plain} required label={t("Application (client) ID")} value={oauth.client_id} error={fieldError(error, "client_id")} onChange={(e) => change({ oauth: { ...oauth, client_id: e.currentTarget.value } })} />
+              <TextInput {...plain} label={t("OAuth scope")} description={t("Leave empty for Microsoft 365.")} value={oauth.scope} error={fieldError(error, "scope")} onChange={(e) => change({ oauth: { ...oauth, scope: e.currentTarget.value } })} />
+            </>
+          )}
           <Textarea {...plain} label={t("CA certificates (PEM)")} description={t("Required only if the server's certificate was issued by a CA that the system does not trust.")} value={value.ca} autosize maxRows={6} onChange={(e) => change({ ca: e.currentTarget.value })} />
         </>
       )}
@@ -92,6 +110,10 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay; saved: bo
       {input.host?.trim() !== "" && (
         <Select label={t("DKIM signatures")} description={t("RSA only leaves Date and Message-ID unsigned, because some smart hosts replace them. Amazon SES rejects mail with two signatures.")}
           data={DKIM} value={input.dkim} allowDeselect={false} readOnly={readOnly} onChange={(dkim) => setInput({ ...input, dkim: dkim as Input["dkim"] })} />
+      )}
+      {input.host?.trim() !== "" && (
+        <TextInput label={t("SPF include")} description={t("The domain that the provider names for your SPF record. Well-known providers are recognised without it.")} readOnly={readOnly} autoCapitalize="none" spellCheck={false}
+          value={input.spf_include ?? ""} error={fieldError(save.error, "spf_include")} onChange={(e) => setInput({ ...input, spf_include: e.currentTarget.value })} />
       )}
       <ProblemAlert error={save.error} />
       {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>{t("Save")}</Button>{props.saved && !changed && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
