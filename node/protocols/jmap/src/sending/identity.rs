@@ -2,6 +2,10 @@
 //!
 //! The directory determines the available addresses. A directory document stores the user's changes
 //! to such an identity, or a complete identity that the user created.
+//!
+//! The id of an identity is derived from its address, which a rename changes. The changes are then
+//! found under the former names of the domain or, for a primary address, under the id of the
+//! address's account.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,6 +34,33 @@ const MAX_HTML_SIGNATURE_LEN: usize = 48 << 10;
 
 fn id_of(number: Uuid) -> String {
     format!("i{}", number.simple())
+}
+
+fn id_of_address(address: &str) -> String {
+    let hash = blake3::hash(address.to_lowercase().as_bytes());
+    id_of(Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default()))
+}
+
+/// Returns the id under which the changes to a primary address are also stored, or `None` for any
+/// other address.
+fn id_of_primary(directory: &Directory, address: &str) -> Option<String> {
+    let owner = directory.address_owner(address)?;
+    directory.address_of(&owner)?.eq_ignore_ascii_case(address).then(|| id_of(owner.id.0))
+}
+
+/// Returns the user's changes to the identity that the directory provides for `address`.
+fn changes_to(
+    directory: &Directory,
+    documents: &BTreeMap<String, Object>,
+    address: &str,
+) -> Object {
+    let (local, host) = address.rsplit_once('@').unwrap_or_default();
+    let domain = directory.domain_by_name(host);
+    let aliases = domain.iter().flat_map(|domain| domain.aliases.iter().rev());
+    let former = aliases.map(|alias| id_of_address(&format!("{local}@{alias}")));
+    let own = std::iter::once(id_of_address(address));
+    let mut ids = own.chain(former).chain(id_of_primary(directory, address));
+    ids.find_map(|id| documents.get(&id)).cloned().unwrap_or_default()
 }
 
 fn document_key(viewer: &Viewer, id: &str) -> Option<Vec<u8>> {
@@ -100,13 +131,11 @@ fn render_signature(template: &str, sender: &directory::Account, address: &str) 
 /// Returns the identities that the viewer can use in an account.
 pub(super) fn records(context: &JmapContext, viewer: &Viewer, account: &JmapAccount) -> Vec<Value> {
     let (directory, user) = (&context.directory, viewer.id());
-    let mut documents = documents(directory, viewer);
+    let documents = documents(directory, viewer);
     let mut all = Vec::new();
     for address in sender_addresses(directory, user) {
-        let hash = blake3::hash(address.to_lowercase().as_bytes());
-        let id =
-            id_of(Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default()));
-        all.push((documents.remove(&id).unwrap_or_default(), id, address, false));
+        let changes = changes_to(directory, &documents, &address);
+        all.push((changes, id_of_address(&address), address, false));
     }
     for (id, document) in documents {
         let address = document.get("email").and_then(Value::as_str).map(str::to_owned);
@@ -228,9 +257,17 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         !PROPERTIES[..READ_ONLY_COUNT].contains(&name.as_str()) || record[name] != *value
     });
     validate(&changes)?;
-    let mut document =
-        documents(&call.context.directory, &call.viewer).remove(id).unwrap_or_default();
+    let (directory, address) =
+        (&call.context.directory, record["email"].as_str().unwrap_or_default());
+    let mut documents = documents(directory, &call.viewer);
+    let (mut document, primary) = match record["mayDelete"] == true {
+        true => (documents.remove(id).unwrap_or_default(), None),
+        false => (changes_to(directory, &documents, address), id_of_primary(directory, address)),
+    };
     apply_patch(&mut document, &changes)?;
+    if let Some(primary) = primary {
+        put_document(call, &primary, Some(document.clone())).await?;
+    }
     put_document(call, id, Some(document)).await.map(|()| Value::Null)
 }
 
