@@ -49,7 +49,9 @@ async fn save(
     let is_new =
         |origin: &&mut MigrationSource| !before.iter().flatten().any(|old| old == &**origin);
     let nodes = context.directory.nodes();
-    let own = nodes.iter().find(|node| node.host == context.host).map(|node| node.id);
+    // A restored or replacement node has the host name of a removed one.
+    let own = nodes.iter().find(|node| node.is_member() && node.host == context.host);
+    let own = own.map(|node| node.id);
     for origin in settings.origins.iter_mut().filter(is_new) {
         // A local directory exists on only one node, so only that node can resolve its path, and
         // the migration is assigned to that node.
