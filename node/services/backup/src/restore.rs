@@ -130,6 +130,9 @@ impl RestoreService {
         }
         let repository = self.plans.repository(request.plan)?;
         let point = repository.point(request.point).await?;
+        let domain =
+            request.domain.map(|name| target::saved_domain_name(&self.directory, &point, name));
+        let request = RestoreRequest { domain, ..request };
         let mailboxes = target::mailboxes(&point, &request);
         let what = match (&request.domain, mailboxes.first()) {
             (Some(_), None) => return Err(BackupError::NotFound("domain in this restore point")),

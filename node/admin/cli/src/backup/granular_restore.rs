@@ -168,7 +168,8 @@ impl<'a> RestorePoint<'a> {
     }
 
     /// Looks up the id of a mailbox by the address that it had at the restore point, or by the
-    /// local part of that address.
+    /// local part of that address. If there is none, `name` is the current name of a user who was
+    /// renamed.
     async fn mailbox(&self, name: &str) -> Result<Uuid> {
         if let Ok(id) = Uuid::parse_str(name) {
             return Ok(id);
@@ -187,7 +188,13 @@ impl<'a> RestorePoint<'a> {
         );
         let many =
             format!("several mailboxes match {name}; specify the full address or one of these ids");
-        unique(found.items.iter().filter(is_match).map(|mailbox| mailbox.id), none, many)
+        let mut ids: Vec<_> = found.items.iter().filter(is_match).map(|one| one.id).collect();
+        if ids.is_empty() {
+            let current = self.session.id("users", name).await.ok();
+            let saved = found.items.iter().map(|one| one.id);
+            ids.extend(saved.filter(|id| Some(id.to_string()) == current));
+        }
+        unique(ids.into_iter(), none, many)
     }
 
     /// Looks up the path of a folder by its name.

@@ -178,7 +178,8 @@ fn matcher(search: &str) -> impl Fn([&str; 2]) -> bool + use<> {
     }
 }
 
-/// Returns the mailboxes whose address or name contains the search words, sorted by address.
+/// Returns the mailboxes whose name, saved address or current address contains the search words,
+/// sorted by saved address.
 pub fn mailboxes(
     directory: &Directory,
     point: &RestorePoint,
@@ -191,7 +192,11 @@ pub fn mailboxes(
     domains.dedup();
     let matches = matcher(search);
     let mut all: Vec<_> = browsable_mailboxes(point)
-        .filter(|one| matches([&mailbox_label(one), &one.owner.name]))
+        .filter(|one| {
+            let current = directory.addresses_of(AccountId(one.id.0)).into_iter().next();
+            let mut addresses = current.into_iter().chain([mailbox_label(one)]);
+            addresses.any(|address| matches([&address, &one.owner.name]))
+        })
         .collect();
     all.sort_by_cached_key(|one| mailbox_label(one));
     let view = |one: &&SavedMailbox| SavedMailboxView {

@@ -16,6 +16,21 @@ use super::{
 };
 use crate::{BackupError, FolderSegment, Repository, RestorePoint, SavedItem, SavedMailbox};
 
+/// Returns the name under which a restore point contains the domain `name`. A domain that was
+/// renamed after the backup has that name as an alias.
+pub(super) fn saved_domain_name(
+    directory: &Directory,
+    point: &RestorePoint,
+    name: String,
+) -> String {
+    let is_saved = |name: &&String| {
+        browse::browsable_mailboxes(point).any(|one| one.owner.domain.eq_ignore_ascii_case(name))
+    };
+    let Some(domain) = directory.domain_by_name(&name) else { return name };
+    let mut names = [&name, &domain.name].into_iter().chain(domain.aliases.iter().rev());
+    names.find(is_saved).unwrap_or(&name).clone()
+}
+
 /// Returns the mailboxes that a request selects, in a stable order.
 pub(super) fn mailboxes<'a>(
     point: &'a RestorePoint,
