@@ -19,11 +19,20 @@ const MOVES: &[TableColumn<MoveView>] = &[
     ("FROM", |row| json!(row.from)),
     ("TO", |row| json!(row.to)),
     ("STATE", |row| json!(row.state)),
-    ("MESSAGES", |row| json!(format!("{} of {}", row.messages_done, row.messages))),
-    ("SIZE", |row| json!(format!("{} of {}", format_size(row.bytes_done), format_size(row.bytes)))),
+    ("MESSAGES", |row| json!(fraction(row.messages_done, row.messages, |count| count.to_string()))),
+    ("SIZE", |row| json!(fraction(row.bytes_done, row.bytes, format_size))),
     ("REQUESTED", |row| json!(format_utc(row.created))),
     ("PROBLEM", |row| json!(row.problem)),
 ];
+
+/// Formats the progress of a move. The total is 0 if no running node knows it, and then nothing is
+/// shown.
+fn fraction(done: u64, total: u64, format: fn(u64) -> String) -> String {
+    match total {
+        0 => String::new(),
+        _ => format!("{} of {}", format(done), format(total)),
+    }
+}
 
 #[derive(Debug, Subcommand)]
 pub enum StoreCommand {

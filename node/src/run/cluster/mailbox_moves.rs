@@ -32,7 +32,8 @@ pub(super) struct ActiveMoves {
 
 impl ActiveMoves {
     pub(super) fn progress(&self) -> Vec<MoveProgress> {
-        let all = self.runner.lock().as_ref().map(MoveRunner::progress).unwrap_or_default();
+        let known = |runner: &MoveRunner| [runner.progress(), runner.finished()].concat();
+        let all = self.runner.lock().as_ref().map(known).unwrap_or_default();
         let convert = |one: posthouse_store::MoveProgress| MoveProgress {
             id: one.id.map_or(0, |id| id.0),
             items_done: one.items,

@@ -28,6 +28,9 @@ const BACKOFF: Backoff = Backoff::from_secs(1, 60);
 /// The number of additional moves that may run if they only need clean-up. The loss of a store can
 /// produce thousands.
 const MAX_CLEANUP_MOVES: usize = 16;
+/// The number of finished moves whose progress is remembered. It is small, because nodes exchange
+/// the progress with their status.
+const MAX_FINISHED_MOVES: usize = 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MoveRunnerOptions {
@@ -60,6 +63,8 @@ struct Inner {
     options: Mutex<MoveRunnerOptions>,
     running: Mutex<BTreeMap<MoveId, Arc<Mutex<MoveProgress>>>>,
     waiting: Mutex<HashMap<MoveId, RetryState>>,
+    /// The final progress of the moves that ended last, oldest first.
+    finished: Mutex<Vec<MoveProgress>>,
     stopped: AtomicBool,
     schedule: RateSchedule,
 }
@@ -98,6 +103,7 @@ impl MoveRunner {
             options: Mutex::new(options),
             running: Mutex::default(),
             waiting: Mutex::default(),
+            finished: Mutex::default(),
             stopped: AtomicBool::new(false),
             schedule: RateSchedule::default(),
         };
@@ -127,6 +133,11 @@ impl MoveRunner {
             all.insert(*id, progress.lock().clone());
         }
         all.into_values().collect()
+    }
+
+    /// Returns the final progress of the last moves that this node has completed since it started.
+    pub fn finished(&self) -> Vec<MoveProgress> {
+        self.inner.finished.lock().clone()
     }
 
     async fn run(&self) {
@@ -285,7 +296,17 @@ impl MoveRunner {
         let now = self.inner.env.clock.monotonic();
         let mut waiting = self.inner.waiting.lock();
         match error {
-            None => drop(waiting.remove(&request.id)),
+            None => {
+                waiting.remove(&request.id);
+                let mut finished = self.inner.finished.lock();
+                // A driver that only cleaned up has counted nothing.
+                if progress.items_total > 0 {
+                    finished.push(progress);
+                }
+                if finished.len() > MAX_FINISHED_MOVES {
+                    finished.remove(0);
+                }
+            }
             Some(MoveError::Transient(reason)) => {
                 // The backoff is reset if items were copied since the last attempt. A busy leader
                 // occasionally loses its lease, and that must not slow down a move that is making
