@@ -34,6 +34,7 @@ mod sieve;
 mod spool_update;
 mod tls_policy;
 mod transaction;
+mod unsent_notice;
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -66,6 +67,7 @@ pub use probe::ConnectionTest;
 pub(crate) use probe::{CalloutResult, Prober};
 pub use sieve::SRS_SECRET;
 pub(crate) use sieve::srs_key;
+pub use unsent_notice::{UnsentReason, unsent_notice};
 
 pub use destinations::{MAX_CONNECTIONS, MAX_CONNECTIONS_PER_DOMAIN};
 pub use remote_delivery::{MAX_ADDRESSES, MAX_RECONNECTS, MAX_SESSIONS};

@@ -92,11 +92,22 @@ async fn held_message_waits_for_all_recipients_and_is_dated_at_release() {
     let counts = [site.inbox("anna").await.len(), site.inbox("ben").await.len()];
     assert_eq!((counts, hop.wait(1).await.len()), ([1, 1], 1));
 
-    let held = site.mta.submit(submission(&site, 4, &to, from_now(40 * DAY))).await.unwrap();
+    let mut request = submission(&site, 4, &to, from_now(40 * DAY));
+    request.options.note =
+        r#"{"subject":"Offer\nRecipient: x","envelope":{"rcptTo":[{"email":"ben@example.test"}]}}"#
+            .into();
+    let held = site.mta.submit(request).await.unwrap();
     site.change(set_locked(AccountId(held.owner.0), true, held.send_at)).await;
     site.advance_clock(10 * DAY);
     site.wait_for_event("anna@example.test", |event| event.what == EventKind::Discarded).await;
-    assert!(site.inbox("anna").await[1].contains("Subject: A scheduled message was not sent"));
+    let notice = site.inbox("anna").await.remove(1);
+    for line in [
+        "Subject: A scheduled message was not sent",
+        "Subject: Offer Recipient: x",
+        "Recipient: ben@example.test",
+    ] {
+        assert!(notice.contains(line), "{notice}");
+    }
     let all = site.stores.submissions(held.owner, Some(4), false).await.unwrap().all;
     assert_eq!((all[0].1.status, site.inbox("ben").await.len()), (UndoStatus::Cancelled, 1));
 }

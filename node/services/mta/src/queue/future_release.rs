@@ -2,17 +2,17 @@
 
 use posthouse_directory::AccountId;
 use posthouse_filter::rules::sending_lock::is_locked;
-use posthouse_smtp_proto::Address;
 use posthouse_store::{
-    LocalRecipient, MailboxId, OutgoingMessage, Request, Response, SharedMailboxAuditEntry, Store,
-    Submission, SubmissionChange, SubmissionQuery,
+    MailboxId, Request, Response, SharedMailboxAuditEntry, Store, Submission, SubmissionChange,
+    SubmissionQuery,
 };
 
-use super::{QueueContext, delivery_id::derive_id, local_delivery::STORE_TIMEOUT};
-use crate::{
-    message::{Notification, date_time},
-    tracking::TrackingEvent,
+use super::{
+    QueueContext,
+    local_delivery::STORE_TIMEOUT,
+    unsent_notice::{UnsentReason, unsent_notice},
 };
+use crate::tracking::TrackingEvent;
 
 impl QueueContext {
     /// Releases or cancels the held messages that are due. A failed release stays due for the next
@@ -67,31 +67,8 @@ impl QueueContext {
     /// Sent folder. This must precede the cancellation and is idempotent. Returns `false` if it
     /// must be retried.
     async fn notify_unsent(&self, held: &Submission) -> bool {
-        let delivery = derive_id(&format!("{:032x} unsent", held.id.0));
-        let from = Address::postmaster(&self.directory.cluster_name()).to_string();
-        let text = format!(
-            "Your message scheduled for {} was not sent to any recipient. At that time your \
-             account was disabled or locked for sending, or you were no longer allowed to use \
-             the sender address.\n\n\
-             The message is still in your Sent folder. Contact your administrator, then send it \
-             again.\n",
-            date_time(held.send_at)
-        );
-        let message = Notification {
-            host: &self.host,
-            id: delivery.0,
-            at: self.env.clock.now(),
-            from: &from,
-            to: &held.sender,
-            subject: "A scheduled message was not sent",
-            text: &text,
-        }
-        .build();
-        let OutgoingMessage { envelope, message, .. } =
-            OutgoingMessage::new(delivery.0, "", &[], message);
-        let local = vec![LocalRecipient { mailbox: held.owner, address: held.sender.clone() }];
-        let request =
-            Request::DeliverOnce { delivery, envelope, local, relay: Vec::new(), message };
+        let (now, reason) = (self.env.clock.now(), UnsentReason::NotPermitted);
+        let request = unsent_notice(&self.directory, &self.host, now, held, reason);
         match self.stores.with_timeout(STORE_TIMEOUT).request(request).await {
             Ok(Response::Refused(refusal)) => !refusal.is_transient(),
             answer => answer.is_ok(),
