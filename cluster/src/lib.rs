@@ -28,7 +28,9 @@
 /// 11. Stable message and thread ids, uploads, held mail, and webmail state.
 /// 12. Recoverable items, the archive, scheduled backups and migration.
 /// 13. Administration restricted to networks.
-pub const LEVEL: u32 = 13;
+/// 14. Deletions that name the folders to which their actor has just copied messages.
+/// 15. Scheduled messages in backups.
+pub const LEVEL: u32 = 15;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -24,7 +24,7 @@ pub(crate) use emails::has_expired_uploads;
 #[cfg(test)]
 pub(crate) use emails::{MAX_EVENTS, MAX_FOLDER_EVENTS};
 pub(crate) use moves::export::export;
-pub(crate) use submissions::submissions;
+pub(crate) use submissions::{held_body, submissions};
 #[cfg(test)]
 pub(crate) use sweep::BATCH_SIZE;
 pub(crate) use sweep::is_swept;
@@ -270,6 +270,7 @@ impl ApplyContext<'_> {
             Audited { by, retention, request } => {
                 self.run_audited((*by, retention), *request, bodies)
             }
+            AfterCopies { folders, request } => self.run_after_copies(&folders, *request, bodies),
             ChangeRecoverable { mailbox, change } => self.change_recoverable(mailbox, change),
             Moving(step) => self.move_step(step, &bodies),
             Archived { request, captures } => self.run_archived(*request, captures, bodies),

@@ -392,6 +392,16 @@ pub enum Request {
     Recoverable { mailbox: MailboxId, query: crate::RecoverableQuery },
     /// Recovers or purges recoverable items, or performs their maintenance.
     ChangeRecoverable { mailbox: MailboxId, change: crate::RecoverableChange },
+
+    // --- level 14: must not be sent below `Request::RECENT_COPIES_LEVEL` ---
+    /// Wraps a request that deletes messages, inside [`Request::Audited`]. A deleted message counts
+    /// as moved only if one of `folders` holds a copy of it. [`crate::Stores`] adds this wrapper.
+    AfterCopies {
+        /// The full names of the folders to which the actor has just added messages.
+        folders: Vec<String>,
+        /// The wrapped request, whose response is returned.
+        request: Box<Request>,
+    },
 }
 
 /// The operations of [`Request::ChangeFolder`].
@@ -460,7 +470,7 @@ impl Request {
             | Self::Recoverable { mailbox, .. }
             | Self::ChangeRecoverable { mailbox, .. }
             | Self::ChangeObjects { mailbox, .. } => vec![*mailbox],
-            Self::Audited { request, .. } => request.mailboxes(),
+            Self::Audited { request, .. } | Self::AfterCopies { request, .. } => request.mailboxes(),
             Self::Deliver { local, .. } | Self::DeliverOnce { local, .. } => {
                 local.iter().map(|recipient| recipient.mailbox).collect()
             }
@@ -550,18 +560,24 @@ pub struct DsnMessage {
 impl Request {
     /// The minimum cluster level for recoverable items and the audit log.
     pub const RECOVERABLE_ITEMS_LEVEL: u32 = 12;
+    /// The minimum cluster level for [`Request::AfterCopies`].
+    pub const RECENT_COPIES_LEVEL: u32 = 14;
 
     /// Returns the innermost request, without the audit and archive wrappers.
     pub fn inner(&self) -> &Self {
         match self {
-            Self::Audited { request, .. } | Self::Archived { request, .. } => request.inner(),
+            Self::Audited { request, .. }
+            | Self::AfterCopies { request, .. }
+            | Self::Archived { request, .. } => request.inner(),
             request => request,
         }
     }
 
     pub(crate) fn inner_mut(&mut self) -> &mut Self {
         match self {
-            Self::Audited { request, .. } | Self::Archived { request, .. } => request.inner_mut(),
+            Self::Audited { request, .. }
+            | Self::AfterCopies { request, .. }
+            | Self::Archived { request, .. } => request.inner_mut(),
             request => request,
         }
     }
@@ -569,6 +585,7 @@ impl Request {
     /// Returns whether the request may create recoverable items.
     pub(crate) fn deletes(&self) -> bool {
         match self {
+            Self::AfterCopies { request, .. } => request.deletes(),
             Self::Expunge { .. } | Self::Remove { .. } | Self::DiscardFolder { .. } => true,
             Self::ChangeFolder { change, .. } => matches!(change, FolderChange::Discard { .. }),
             Self::ChangeEmails { change: EmailChange::Edit { edits, .. }, .. } => {

@@ -149,6 +149,8 @@ pub enum Response {
     /// The response to a request about recoverable items or the audit log. Requires cluster
     /// level 12.
     Recoverable(crate::RecoverableResponse),
+    /// Held submissions, oldest first. Requires cluster level 15.
+    HeldSubmissions(Vec<crate::HeldSubmission>),
 }
 
 /// The reason why a request was refused.

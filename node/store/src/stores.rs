@@ -4,6 +4,7 @@ mod archive;
 mod events;
 mod locate;
 mod object_folders;
+mod recent_copies;
 mod recoverable_items;
 mod route;
 mod serve;
@@ -67,6 +68,7 @@ struct Inner {
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
     /// The stores that were unreachable on the last attempt.
     down: RwLock<BTreeSet<GroupId>>,
+    recent_copies: recent_copies::RecentCopies,
 }
 
 /// A replica on this node.
@@ -98,6 +100,7 @@ impl Stores {
             indexing: IndexingCoordinator::default(),
             leaders: Mutex::default(),
             down: RwLock::default(),
+            recent_copies: Default::default(),
         });
         serve::start(&inner, &*network);
         events::start(&inner);
@@ -138,7 +141,7 @@ impl Stores {
         Self { origin: MessageOrigin::AlreadyAccepted, ..self.clone() }
     }
 
-    pub(crate) fn is_lost(&self, store: GroupId) -> bool {
+    pub fn is_lost(&self, store: GroupId) -> bool {
         self.inner.locator.is_lost(store)
     }
 

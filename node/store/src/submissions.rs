@@ -13,7 +13,10 @@ use futures_util::future::BoxFuture;
 use posthouse_cluster::{GroupId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::{DeliveryId, Envelope, MailboxId, Message, RelayRecipient};
+use crate::{
+    ArchiveCapture, ArchiveEnvelope, DeliveryId, Envelope, MailboxId, Message, RelayRecipient,
+    Request,
+};
 
 /// Whether a submission can be cancelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +56,8 @@ pub struct Submission {
 impl Submission {
     /// The minimum cluster level for submissions.
     pub const LEVEL: u32 = 11;
+    /// The minimum cluster level for [`SubmissionQuery::Held`] and [`SubmissionQuery::Body`].
+    pub const BACKUP_LEVEL: u32 = 15;
     /// The maximum number of held submissions per owner.
     pub const MAX_PENDING: u32 = 100;
     /// The maximum total size of an owner's held submissions. A single message may be larger.
@@ -62,6 +67,38 @@ impl Submission {
     /// The time for which released or cancelled submissions are retained.
     pub const RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
     pub const MAX_NOTE_BYTES: usize = 256 << 10;
+}
+
+/// A held submission with everything that is needed to hold it in another store, except for its
+/// message. Backups contain this type, so the order of its fields is part of their format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldSubmission {
+    pub submission: Submission,
+    /// See [`SubmissionOptions::key`].
+    pub key: u128,
+    pub envelope: Envelope,
+    pub recipients: Vec<RelayRecipient>,
+    /// The envelope with which the message is archived on release.
+    pub archive: Option<ArchiveEnvelope>,
+}
+
+impl HeldSubmission {
+    /// Returns the request that holds `message` again. See [`SubmissionOptions::known`].
+    pub fn into_request(self, message: Message, known: Vec<DeliveryId>) -> Request {
+        let Self { submission, key, envelope, recipients, archive } = self;
+        let Submission { id, owner, send_at, note, audit_entry, .. } = submission;
+        let options =
+            Box::new(SubmissionOptions { owner, key, known, hold_until: Some(send_at), note });
+        let add = SubmissionChange::Add { id, options, audit_entry, envelope, recipients, message };
+        let request = Request::ChangeSubmission(add);
+        match archive {
+            Some(envelope) => Request::Archived {
+                request: Box::new(request),
+                captures: vec![ArchiveCapture { message: 0, envelope }],
+            },
+            None => request,
+        }
+    }
 }
 
 /// The send time of a submission and the key by which duplicates are detected.
@@ -77,7 +114,8 @@ pub struct SubmissionOptions {
     pub known: Vec<DeliveryId>,
     /// The send time. `None` sends the message immediately.
     pub hold_until: Option<Timestamp>,
-    /// Opaque data that is stored for the caller.
+    /// JSON that is stored for the caller. A notice that the message was not sent quotes its
+    /// fields `subject` and `envelope.rcptTo`.
     pub note: String,
 }
 
@@ -94,6 +132,11 @@ pub enum SubmissionQuery {
     },
     /// Lists a batch of the held submissions that are due at this time.
     Due(Timestamp),
+    /// Lists the next batch of held submissions whose [`Submission::created`] is above `after`.
+    /// Returns [`crate::Response::HeldSubmissions`].
+    Held { after: u64 },
+    /// Reads the message of a held submission. Returns [`crate::Response::Body`].
+    Body(DeliveryId),
 }
 
 /// The operations of [`crate::Request::ChangeSubmission`]. Each returns the submission without its notes.

@@ -23,7 +23,7 @@ use crate::{
     Actor, AuditAction, DeletedItemRetention, Flags, Folder, FolderChange, FolderUse, MailboxId,
     ObjectRow, RecoverableChange, RecoverableFilter, Refusal, Request, Response,
     command::NewBody,
-    read,
+    folder_names, read,
     rows::{
         FolderRow, ItemRow, MailboxRow, cached,
         recovery_folder::{self, RecoveryKind},
@@ -45,6 +45,9 @@ pub(super) struct AuditContext {
     by: Actor,
     retention: DeletedItemRetention,
     removed: Vec<RemovedItems>,
+    /// The only folders in which a copy turns a deletion into a move. It is `None` below
+    /// [`Request::RECENT_COPIES_LEVEL`], where a copy in any folder does.
+    copy_targets: Option<HashSet<String>>,
 }
 
 /// The items that have left one folder for the same destination.
@@ -81,7 +84,8 @@ impl ApplyContext<'_> {
             }
             _ => None,
         };
-        self.audit = Some(AuditContext { by: by.sanitised(), retention, removed: Vec::new() });
+        let by = by.sanitised();
+        self.audit = Some(AuditContext { by, retention, removed: Vec::new(), copy_targets: None });
         let outcome = self.dispatch(request, bodies);
         if let (Some((folder, to)), Ok(_)) = (renamed, &outcome) {
             self.reset_arrival_times(&mailbox, &folder.name, &to)?;
@@ -93,6 +97,20 @@ impl ApplyContext<'_> {
             self.audit_and_retain(id, removed)?;
         }
         outcome
+    }
+
+    /// Applies [`Request::AfterCopies`].
+    pub(super) fn run_after_copies(
+        &mut self,
+        folders: &[String],
+        request: Request,
+        bodies: Vec<NewBody>,
+    ) -> OperationResult {
+        if let Some(audit) = &mut self.audit {
+            audit.copy_targets =
+                Some(folders.iter().filter_map(|name| folder_names::normalise(name)).collect());
+        }
+        self.dispatch(request, bodies)
     }
 
     /// Applies [`Request::ChangeRecoverable`].
@@ -267,6 +285,9 @@ impl ApplyContext<'_> {
         }
         let mut folders = read::mail_folders(self.db, mailbox)?;
         folders.retain(|folder| folder.id != from.id && folder.exists > 0);
+        if let Some(targets) = self.audit.as_ref().and_then(|audit| audit.copy_targets.as_ref()) {
+            folders.retain(|folder| targets.contains(&folder.name));
+        }
         folders.sort_by_key(|folder| Reverse(folder.highest_modseq));
         let sql = "SELECT body FROM items WHERE folder = ? ORDER BY uid DESC LIMIT ?";
         let (mut statement, last) =

@@ -6,10 +6,11 @@ use uuid::Uuid;
 
 use super::{ApplyContext, OperationError, OperationResult, single_body};
 use crate::{
-    DeliveryId, Envelope, Event, MailboxId, Refusal, RelayRecipient, Response, Submission,
-    SubmissionChange, SubmissionOptions, SubmissionQuery, UndoStatus,
+    DeliveryId, Envelope, Event, HeldSubmission, MailboxId, Refusal, RelayRecipient, Response,
+    Submission, SubmissionChange, SubmissionOptions, SubmissionQuery, UndoStatus,
     command::NewBody,
     rows::{cached, signed, unsigned},
+    stored_body::StoredBody,
 };
 
 /// The maximum number of due submissions in one response, and of expired submissions that one
@@ -72,8 +73,33 @@ pub(crate) fn submissions(db: &Connection, query: &SubmissionQuery) -> Operation
             let condition = "status = 0 AND send_at <= ? ORDER BY send_at, made LIMIT ?";
             select(db, true, condition, params![signed(now.0), BATCH_SIZE])?
         }
+        SubmissionQuery::Held { after } => {
+            let condition = "status = 0 AND made > ? ORDER BY made LIMIT ?";
+            let found = select(db, true, condition, params![signed(*after), BATCH_SIZE])?;
+            let held = found.into_iter().map(|submission| with_payload(db, submission));
+            return Ok(Response::HeldSubmissions(held.collect::<Result<_, _>>()?));
+        }
+        SubmissionQuery::Body(_) => return Err(Refusal::Limit("not a listing".into()).into()),
     };
     Ok(Response::Submissions(found))
+}
+
+fn with_payload(db: &Connection, submission: Submission) -> Result<HeldSubmission, OperationError> {
+    let (key, payload): ([u8; 16], Vec<u8>) =
+        cached(db, "SELECT key, parcel FROM submissions WHERE id = ?")?
+            .query_row([submission.id.0.to_be_bytes()], |row| Ok((row.get(0)?, row.get(1)?)))?;
+    let ((envelope, recipients), trailer) = postcard::take_from_bytes::<HeldPayload>(&payload)?;
+    let archive = (!trailer.is_empty()).then(|| postcard::from_bytes(trailer)).transpose()?;
+    Ok(HeldSubmission { submission, key: u128::from_be_bytes(key), envelope, recipients, archive })
+}
+
+/// Locates the message for [`SubmissionQuery::Body`].
+pub(crate) fn held_body(db: &Connection, id: DeliveryId) -> Result<StoredBody, OperationError> {
+    let body: i64 = cached(db, "SELECT body FROM submissions WHERE id = ? AND status = 0")?
+        .query_row([id.0.to_be_bytes()], |row| row.get(0))
+        .optional()?
+        .ok_or(Refusal::NotFound)?;
+    crate::read::stored_body(db, body)
 }
 
 impl ApplyContext<'_> {

@@ -21,6 +21,9 @@ impl Store {
                 self.body(move |db| read::body(db, mailbox, body)).await?
             }
             Request::SpoolBody { id } => self.body(move |db| read::spool_body(db, id)).await?,
+            Request::Submissions(crate::SubmissionQuery::Body(id)) => {
+                self.body(move |db| crate::machine::held_body(db, id)).await?
+            }
             Request::Search { mailbox, folder, query } => {
                 self.search(mailbox, folder, &query).await?
             }

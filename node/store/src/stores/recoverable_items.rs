@@ -38,6 +38,10 @@ impl Stores {
     /// Adds the actor and the retention settings to a request that needs them, so that no caller
     /// can omit them.
     pub(super) fn wrap_audited(&self, request: Request) -> Request {
+        let request = match self.is_audited && self.level() >= Request::RECENT_COPIES_LEVEL {
+            true => self.inner.recent_copies.track(request, self.inner.env.clock.monotonic()),
+            false => request,
+        };
         if !self.is_audited
             || !request.is_audited()
             || self.level() < Request::RECOVERABLE_ITEMS_LEVEL
