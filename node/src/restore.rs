@@ -7,16 +7,18 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use posthouse_backup::{
-    BackupError, Repository,
+    BackupError, NodeState, Repository, ScheduledMessages,
     file::{BackupHeader, BackupTotals, FullRestore},
 };
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
 use posthouse_datadir::{DataDirectory, NodeConfig, write_file};
 use posthouse_directory::RestoredCluster;
+use posthouse_mta::queue::{UnsentReason, unsent_notice};
 use posthouse_provisioning::{
     Password,
     web::{RestoreProgress, Restorer},
 };
+use posthouse_store::{Response, Store};
 use tokio::{
     io::AsyncRead,
     sync::{mpsc, watch},
@@ -185,16 +187,25 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
     on_progress: &(dyn Fn(&BackupTotals) + Send + Sync),
 ) -> Result<RestoreSummary> {
     let start = backup.header().clone();
-    let mut file = fs::File::create(layout.domain().join(posthouse_directory::BACKUP_FILE))?;
+    let database = layout.domain().join(posthouse_directory::BACKUP_FILE);
+    let mut file = fs::File::create(&database)?;
     backup.read_directory(|part| io::Write::write_all(&mut file, part)).await?;
     drop(file);
+    let scheduled = ScheduledMessages::extract(&database).await?;
     let prepared = prepare_data_dir(layout, &start).await?;
     let (host, site) = (start.host.clone(), start.site.clone());
     let config = NodeConfig { id: prepared.node, host, site, ..config.clone() };
     let open = start::open(layout, &config).await?;
     let store = GroupId(prepared.store.0);
     let contents = match open.parts.stores.store(store) {
-        Some(store) => backup.restore_mailboxes(Some(&store), on_progress).await,
+        Some(store) => {
+            async {
+                let contents = backup.restore_mailboxes(Some(&store), on_progress).await?;
+                restore_scheduled(scheduled, &open.parts, &store, &start.host).await?;
+                anyhow::Ok(contents)
+            }
+            .await
+        }
         None => bail!("store {} was not opened", store.0),
     };
     // The restored directory is not in the Raft log. A checkpoint purges the log, so that a node
@@ -212,6 +223,26 @@ async fn restore_contents<R: AsyncRead + Unpin + Send>(
         tracing::error!(target: "error", "not restored because it is missing or damaged: {what}");
     }
     Ok(RestoreSummary { host, domain, at, contents, lost })
+}
+
+/// Schedules the saved messages again, and notifies the owner of each one that is skipped.
+async fn restore_scheduled(
+    scheduled: ScheduledMessages,
+    parts: &NodeState,
+    store: &Store,
+    host: &str,
+) -> Result<()> {
+    let now = parts.env.clock.now();
+    for skipped in scheduled.restore(store, now).await? {
+        let notice =
+            unsent_notice(&parts.directory, host, now, &skipped, UnsentReason::NotRestored);
+        // The store refuses the notice if the mailbox is full or its owner was deleted.
+        if let Response::Refused(refusal) = store.request(notice).await? {
+            tracing::warn!(target: "warning", sender = ?skipped.sender, %refusal,
+                "a scheduled message was not restored, and its sender could not be notified");
+        }
+    }
+    Ok(())
 }
 
 /// Writes the files that the node needs before it can be opened.

@@ -19,6 +19,7 @@ mod retention;
 mod run;
 mod runner;
 mod schedule;
+mod scheduled;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -35,6 +36,7 @@ pub use repository::{
 pub use retention::BackupRetention;
 pub use runner::{BackupRunner, HeaderFactory};
 pub use schedule::BackupSchedule;
+pub use scheduled::ScheduledMessages;
 pub use views::{
     BackupAlert, BackupJob, BackupProgress, BackupReport, PlanInput, PlanView, RestoreTestReport,
 };

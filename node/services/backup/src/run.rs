@@ -166,11 +166,12 @@ impl BackupRun<'_> {
         let inventory =
             self.repair_packs(&prune::referenced_packs(&summaries), &latest_packs).await?;
         self.set_step("saving");
-        let directory = self.save_directory().await?;
+        let (directory, unread) = self.save_directory().await?;
         // A restore point that another cluster wrote cannot be the baseline for an incremental
         // backup, because its modseqs are not comparable with those of this cluster.
         let mailboxes =
             self.save_mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
+        unread.iter().for_each(|error| self.report_skipped(&error.to_string()));
         self.packer.flush().await?;
         self.set_step("checking");
         let at = self.options.header.at;
@@ -238,13 +239,15 @@ impl BackupRun<'_> {
         self.repository.report_damage().await.and(pruned)
     }
 
-    async fn save_directory(&mut self) -> Result<Vec<BlobAddress>> {
+    /// Saves the directory with the scheduled messages; see [`copy_directory`].
+    async fn save_directory(&mut self) -> Result<(Vec<BlobAddress>, Vec<BackupError>)> {
         let copy = self.options.folder.join("directory.copy");
-        let (mut file, mut parts) = (copy_directory(self.options.parts, copy).await?, Vec::new());
+        let (mut file, unread) = copy_directory(self.options.parts, copy).await?;
+        let mut parts = Vec::new();
         loop {
             let mut part = Vec::new();
             if (&mut file).take(DIRECTORY_CHUNK_SIZE).read_to_end(&mut part).await? == 0 {
-                return Ok(parts);
+                return Ok((parts, unread));
             }
             parts.push(self.packer.add_manifest(&Bytes::from(part)).await?);
         }

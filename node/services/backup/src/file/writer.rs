@@ -79,17 +79,22 @@ pub async fn export_restore_point(
     writer.finish().await.map(|()| Vec::new())
 }
 
-/// Copies the directory database and opens the copy. The path `to` exists only while the copy is
-/// being written.
+/// Copies the directory database, adds the scheduled messages and opens the copy. Also returns an
+/// error for each store whose scheduled messages are missing. The path `to` exists only while the
+/// copy is being written.
 pub(crate) async fn copy_directory(
     parts: &NodeState,
     to: PathBuf,
-) -> Result<tokio::fs::File, BackupError> {
+) -> Result<(tokio::fs::File, Vec<BackupError>), BackupError> {
     drop(TempFile(to.clone()));
     // The open file stays readable after it is unlinked.
     let copy = TempFile(to);
     parts.directory.backup_to(copy.0.clone()).await.map_err(BackupError::unavailable)?;
-    Ok(tokio::fs::File::open(&copy.0).await?)
+    let mut missed = Vec::new();
+    for store in parts.stores.all().into_iter().filter(|store| !parts.stores.is_lost(*store)) {
+        missed.extend(crate::scheduled::save(&parts.stores, store, &copy.0).await.err());
+    }
+    Ok((tokio::fs::File::open(&copy.0).await?, missed))
 }
 
 struct BackupWriter {
@@ -142,7 +147,8 @@ impl BackupWriter {
         parts: &NodeState,
         folder: &Path,
     ) -> Result<(), BackupError> {
-        let mut file = copy_directory(parts, folder.join("directory.copy")).await?;
+        let (mut file, mut missed) = copy_directory(parts, folder.join("directory.copy")).await?;
+        missed.pop().map_or(Ok(()), Err)?;
         loop {
             let mut chunk = Vec::with_capacity(DIRECTORY_CHUNK_SIZE);
             (&mut file).take(DIRECTORY_CHUNK_SIZE as u64).read_to_end(&mut chunk).await?;
