@@ -1,9 +1,13 @@
-//! Alerts administrators by email to expiring certificates and failing backups before users are
-//! affected. Each alert is sent once per cluster.
+//! Alerts administrators by email to expiring certificates, failing backups and low disk space
+//! before users are affected. Each alert is sent once per cluster.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
-use posthouse_api::ExpiryWarning;
+use posthouse_api::{ExpiryWarning, LOW_DISK_BYTES};
 use posthouse_auth::ServerTls;
 use posthouse_backup::{BackupAlert, BackupPlans};
 use posthouse_directory::{Actor, Change};
@@ -20,16 +24,41 @@ const SEND_LEASE: Duration = Duration::from_secs(15 * 60);
 /// How long a sent alert is remembered, so that it is not sent again. This is longer than the
 /// period from the first alert about a problem to the last.
 const SENT_TTL: Duration = Duration::from_secs(60 * 24 * 3600);
+/// The interval at which the alert about low disk space is repeated.
+const DISK_ALERT_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// Runs until the future is dropped.
-pub(super) async fn run(parts: NodeState, tls: ServerTls, mail: Arc<posthouse_mta::Mta>) {
+/// Runs until the future is dropped. `data` is the data directory of the node `host`.
+pub(super) async fn run(
+    parts: NodeState,
+    tls: ServerTls,
+    mail: Arc<posthouse_mta::Mta>,
+    (host, data): (String, PathBuf),
+) {
     let mut last_sent = Vec::new();
     let plans = BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
     let mut job = Job::every(CHECK_INTERVAL, &parts.env);
     while job.next_run().await {
         check_certificate(&parts, &tls, &mail, &mut last_sent).await;
         check_backups(&parts, &plans, &mail).await;
+        check_disk(&parts, &mail, &host, &data).await;
     }
+}
+
+/// Sends an alert while the disk still has room for it.
+async fn check_disk(parts: &NodeState, mail: &posthouse_mta::Mta, host: &str, data: &Path) {
+    let (disk, data) = (parts.env.disk.clone(), data.to_owned());
+    let Ok(Ok(free)) = parts.env.blocking(move || disk.free_space(&data)).await else { return };
+    if free >= LOW_DISK_BYTES {
+        return;
+    }
+    let period = parts.env.clock.now().0 / 1000 / DISK_ALERT_INTERVAL.as_secs();
+    let key = format!("disk {} {period}", parts.node);
+    let text = format!(
+        "The data disk of {host} has {} MiB of free space.\n\nFree up space or enlarge the disk. \
+         When the disk is full, the node stops accepting mail.\n",
+        free >> 20
+    );
+    send_once(parts, mail, key.as_bytes(), "Mail server disk nearly full", &text).await;
 }
 
 async fn check_backups(parts: &NodeState, plans: &BackupPlans, mail: &posthouse_mta::Mta) {

@@ -134,7 +134,8 @@ fn start_jobs(node: &NodeResources<'_>, components: &ServiceComponents, tasks: &
     tasks.spawn(dkim_keys::run(parts.clone(), queue.clone(), stop.clone()));
     tasks.spawn_interruptible(quota_warnings::run(parts.clone(), mta.clone()));
     tasks.spawn(etrn::run(parts.clone(), mta.clone(), stop.clone()));
-    tasks.spawn_interruptible(alerts::run(parts.clone(), node.tls.clone(), mta.clone()));
+    let disk = (node.config.host.clone(), node.layout.data.clone());
+    tasks.spawn_interruptible(alerts::run(parts.clone(), node.tls.clone(), mta.clone(), disk));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     tasks.spawn_interruptible(backups.run_plans());
     cluster.start(tasks);

@@ -388,7 +388,18 @@ impl Drop for SmallDisk {
 
 #[test]
 fn a_full_disk_defers_mail_keeps_existing_mail_and_recovers() {
-    check_full_disk(|_, disk| disk.fill());
+    check_full_disk(|node, disk| {
+        // The disk is small enough to be nearly full from the start.
+        let alerted = wait(Duration::from_secs(60), || {
+            let mut admin = imap(node, "admin");
+            admin.ok("EXAMINE INBOX")?;
+            let mail = admin.ok("FETCH 1:* BODY.PEEK[]")?.concat();
+            anyhow::ensure!(mail.contains("Subject: Mail server disk nearly full"), "{mail}");
+            Ok(())
+        });
+        alerted.unwrap();
+        disk.fill();
+    });
 }
 
 /// The Raft log checks the free space once a second. A change that it accepts in between stops the directory's database.

@@ -86,6 +86,7 @@ pub use connections::NodeConnections;
 pub use imports::fuzz_table;
 pub use login_failures::newest_failures;
 pub(crate) use session::login_error;
+pub use status::LOW_DISK_BYTES;
 #[doc(hidden)]
 pub use tls::fuzz_certificate_file;
 pub use tls::{

@@ -13,7 +13,7 @@ use super::{checklist, credentials, domain_join, tls};
 use crate::{HttpContext, PeerHealth, health};
 
 /// Free space below which the administrator is warned, in bytes.
-const LOW_DISK_BYTES: u64 = 2 << 30;
+pub const LOW_DISK_BYTES: u64 = 2 << 30;
 /// The remedy for a full disk.
 const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. The \
     node then accepts mail again automatically, and sending servers retry.";
