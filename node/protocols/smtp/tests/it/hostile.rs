@@ -82,6 +82,15 @@ async fn malformed_from_cannot_pass_dmarc_for_another_domain() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn local_address_in_a_second_from_field_counts_as_forged() {
+    let site = site().await;
+    let text = mail("From: a@good.test\r\nFrom: ben@example.test\r\n", "Subject: x\r\n\r\nx\r\n");
+    let reply = site.transfer().await.mail("a@good.test", TO, &text).await;
+    let junk = site.folder("anna", "Junk").await;
+    assert!(matches!(&junk[..], [one] if one.contains("forged-colleague")), "{reply} {junk:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn endless_spf_includes_give_permerror() {
     let site = site().await;
     for number in 0..40 {
