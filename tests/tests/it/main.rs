@@ -58,4 +58,5 @@ mod smtp_clients;
 mod tickets;
 mod updates;
 mod upgrade;
+mod user_data;
 mod workspace;

@@ -1,0 +1,136 @@
+//! One user's access to a node through IMAP, JMAP, DAV and the command line.
+
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    node::{PASSWORD, TestNode},
+    wire::Imap,
+};
+use serde_json::{Value, json};
+
+pub(super) struct Client<'a> {
+    pub(super) node: &'a TestNode,
+    pub(super) name: &'a str,
+    pub(super) domain: &'a str,
+    /// The JMAP session resource.
+    session: Value,
+}
+
+impl<'a> Client<'a> {
+    pub(super) fn new(node: &'a TestNode, name: &'a str, domain: &'a str) -> Result<Self> {
+        let client = Self { node, name, domain, session: Value::Null };
+        let session =
+            serde_json::from_str(&client.http("GET", "/jmap/session", "text/plain", "")?)?;
+        Ok(Self { session, ..client })
+    }
+
+    pub(super) fn address(&self, local: &str) -> String {
+        format!("{local}@{}", self.domain)
+    }
+
+    /// Runs a command in which `USER` stands for this user's name, and returns its JSON output.
+    pub(super) fn cli(&self, line: &str) -> Result<Value> {
+        self.node.json(line.replace("USER", self.name).split(' '))
+    }
+
+    /// Writes a file into the scratch directory and returns its path.
+    pub(super) fn file(&self, name: &str, text: &str) -> Result<String> {
+        let path = self.node.scratch().join(name);
+        std::fs::write(&path, text)?;
+        Ok(path.display().to_string())
+    }
+
+    pub(super) fn login(&self, name: &str, password: &str) -> Result<Imap> {
+        Imap::login(self.node.port("imaps"), &self.node.ca(), &self.address(name), password)
+    }
+
+    /// Runs IMAP commands in a new session and returns the response to the last one.
+    pub(super) fn imap(&self, commands: &[&str]) -> Result<String> {
+        let mut imap = self.login(self.name, PASSWORD)?;
+        commands.iter().try_fold(String::new(), |_, command| Ok(imap.ok(command)?.join("\n")))
+    }
+
+    pub(super) fn http(
+        &self,
+        method: &str,
+        path: &str,
+        media_type: &str,
+        body: &str,
+    ) -> Result<String> {
+        let mut curl = Command::new("curl");
+        curl.args(["-sS", "--fail-with-body", "--noproxy", "*", "--max-time", "60", "-X", method]);
+        curl.args(["-u", &format!("{}:{PASSWORD}", self.address(self.name))]);
+        curl.args(["-H", &format!("Content-Type: {media_type}"), "--data-raw", body]);
+        curl.arg("--cacert").arg(self.node.ca());
+        let url = format!("https://localhost:{}{path}", self.node.port("https").port());
+        let output = curl.arg(url).output()?;
+        ensure!(output.status.success(), "{method} {path}: {output:?}");
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    fn account(&self) -> &str {
+        self.session["primaryAccounts"]["urn:ietf:params:jmap:mail"].as_str().unwrap()
+    }
+
+    /// Calls a JMAP method in the user's own account. Fails if the server rejects any part of it.
+    pub(super) fn jmap(&self, method: &str, mut arguments: Value) -> Result<Value> {
+        arguments["accountId"] = self.account().into();
+        let using: Vec<_> = self.session["capabilities"].as_object().unwrap().keys().collect();
+        let request = json!({ "using": using, "methodCalls": [[method, arguments, "0"]] });
+        let response = self.http("POST", "/jmap/api", "application/json", &request.to_string())?;
+        let response = serde_json::from_str::<Value>(&response)?["methodResponses"][0].take();
+        let is_complete = ["notCreated", "notUpdated"].iter().all(|key| response[1][key].is_null());
+        ensure!(response[0] == method && is_complete, "{method}: {response}");
+        Ok(response[1].clone())
+    }
+
+    /// Creates a JMAP record and returns its id.
+    pub(super) fn create(&self, kind: &str, record: Value) -> Result<String> {
+        let response = self.jmap(&format!("{kind}/set"), json!({ "create": { "new": record } }))?;
+        Ok(response["created"]["new"]["id"].as_str().context("no id")?.to_owned())
+    }
+
+    pub(super) fn records(&self, kind: &str) -> Result<Vec<Value>> {
+        let response = self.jmap(&format!("{kind}/get"), json!({}))?;
+        response["list"].as_array().cloned().context("no list")
+    }
+
+    /// Returns the identity that the server provides for an address in the user's domain.
+    pub(super) fn identity(&self, local: &str) -> Result<Value> {
+        let is_match =
+            |one: &Value| one["email"] == self.address(local) && one["mayDelete"] == false;
+        Ok(self.records("Identity")?.into_iter().find(is_match).unwrap_or_default())
+    }
+
+    /// Uploads a blob and returns its id.
+    pub(super) fn upload(&self, media_type: &str, text: &str) -> Result<Value> {
+        let url =
+            self.session["uploadUrl"].as_str().unwrap().replace("{accountId}", self.account());
+        let path = &url[url.find("/jmap/").unwrap()..];
+        Ok(serde_json::from_str::<Value>(&self.http("POST", path, media_type, text)?)?["blobId"]
+            .take())
+    }
+
+    /// Schedules a message to Bob for `seconds` from now, from the address `local`.
+    pub(super) fn schedule(&self, local: &str, subject: &str, seconds: u32) -> Result<()> {
+        let (from, to) = (self.address(local), self.address("bob"));
+        let text = format!(
+            "From: {from}\r\nTo: {to}\r\nSubject: {subject}\r\nMessage-ID: <{subject}>\r\n\r\nx\r\n"
+        );
+        let sent = self.records("Mailbox")?.into_iter().find(|one| one["role"] == "sent").unwrap();
+        let email = json!({
+            "blobId": self.upload("message/rfc822", &text)?,
+            "mailboxIds": { sent["id"].as_str().unwrap(): true },
+        });
+        let imported = self.jmap("Email/import", json!({ "emails": { "new": email } }))?;
+        let submission = json!({
+            "identityId": self.identity(local)?["id"], "emailId": imported["created"]["new"]["id"],
+            "envelope": {
+                "mailFrom": { "email": from, "parameters": { "HOLDFOR": seconds.to_string() } },
+                "rcptTo": [{ "email": to }],
+            },
+        });
+        self.create("EmailSubmission", submission).map(drop)
+    }
+}
