@@ -29,7 +29,7 @@
 /// 12. Recoverable items, the archive, scheduled backups and migration.
 /// 13. Administration restricted to networks.
 /// 14. Deletions that name the folders to which their actor has just copied messages.
-/// 15. Scheduled messages in backups.
+/// 15. Scheduled messages in backups, and domains that are exempt from DANE.
 pub const LEVEL: u32 = 15;
 
 #[cfg(test)]

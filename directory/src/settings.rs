@@ -399,6 +399,10 @@ settings! {
     /// `enforce` makes them defer mail rather than send it unencrypted, and `none` announces no
     /// policy.
     MTA_STS = "smtp.mta_sts", SettingType::Choice { of: &["none", "testing", "enforce"] }, "\"testing\"", since 9;
+    /// Recipient domains whose DNS records are not validated with DNSSEC, so that DANE does not
+    /// apply to them. List a domain here if its mail is deferred because your name servers have an
+    /// unsigned copy of its zone.
+    DANE_EXEMPT_DOMAINS = "smtp.dane_exempt_domains", SettingType::Hosts { max: 4096 }, "\"\"", since 15;
     /// Syslog server that receives the logs, as `host` or `host:port` (UDP, RFC 5424), or
     /// `tcp://host:port`. If empty, no logs are sent.
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"", since 9;

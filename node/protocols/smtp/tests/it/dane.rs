@@ -7,6 +7,7 @@ use hickory_resolver::proto::rr::{
     rdata::tlsa::{CertUsage, Matching, Selector, TLSA},
 };
 use posthouse_auth::ServerTls;
+use posthouse_directory::key;
 use posthouse_net::dns::Resolver;
 use posthouse_store::Request;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
@@ -69,6 +70,18 @@ async fn failed_or_forged_lookups_do_not_disable_dane() {
         expect(&site, &[(domain, expected)]).await;
     }
     assert!(!hop.commands().iter().any(|line| line.starts_with("MAIL")));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_exempt_domain_gets_mail_despite_missing_signatures() {
+    let (site, dns) = validating_server().await;
+    let _hop = NextHop::start(HOP, site.remote_port, SECURE).await;
+    for domain in ["a.test", "b.test"] {
+        dns.domain(domain, HOP);
+        dns.set_fault(domain, RecordType::MX, Some(Fault::NoSignature));
+    }
+    site.set(key::DANE_EXEMPT_DOMAINS, "\"other.test, A.test\"").await;
+    expect(&site, &[("a.test", "delivered"), ("b.test", "MX b.test")]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

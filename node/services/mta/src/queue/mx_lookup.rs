@@ -8,7 +8,7 @@ use std::{
 };
 
 use hickory_resolver::proto::rr::RecordType;
-use posthouse_directory::key;
+use posthouse_directory::{key, parse_hosts};
 use posthouse_net::dns::NextHops;
 use posthouse_smtp_proto::Address;
 
@@ -46,7 +46,7 @@ impl QueueContext {
         // This lookup comes first, because it finds out which name server is responsive.
         let unvalidated = self.resolver.next_hops(domain, &self.host).await;
         if !matches!(unvalidated, NextHops::Unavailable(_))
-            && let Some(dns) = self.validating_resolver().await?
+            && let Some(dns) = self.validating_resolver(domain).await?
             && let DnssecAnswer::Secure { records, .. } = dns.lookup(domain, RecordType::MX).await?
         {
             return Ok(NextHops::from_mx(&records, &self.host));
@@ -54,8 +54,17 @@ impl QueueContext {
         Ok(unvalidated)
     }
 
-    /// Returns `None` if this node's name server does not return DNSSEC signatures.
-    pub(super) async fn validating_resolver(&self) -> Result<Option<ValidatingResolver>, String> {
+    /// Returns `None` if this node's name server does not return DNSSEC signatures, or if the
+    /// recipient domain is exempt from validation.
+    pub(super) async fn validating_resolver(
+        &self,
+        domain: &str,
+    ) -> Result<Option<ValidatingResolver>, String> {
+        let exempt =
+            parse_hosts(&self.directory.text(key::DANE_EXEMPT_DOMAINS)).unwrap_or_default();
+        if exempt.iter().any(|one| one.eq_ignore_ascii_case(domain)) {
+            return Ok(None);
+        }
         let Some(server) = self.resolver.first_address() else { return Ok(None) };
         self.dnssec.get(server, self.env.clock.monotonic()).await
     }

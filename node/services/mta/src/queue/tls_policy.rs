@@ -55,7 +55,7 @@ impl QueueContext {
         if domain.starts_with('[') {
             return Ok(DaneResult::NotApplicable);
         }
-        match self.validating_resolver().await? {
+        match self.validating_resolver(domain).await? {
             Some(dns) => dane::lookup(&dns, domain, host).await,
             None => Ok(DaneResult::NotApplicable),
         }

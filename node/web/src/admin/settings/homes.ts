@@ -30,7 +30,10 @@ export const SECTIONS: Section[] = [
     "smtp.subaddress_sign": [t("Subaddress separator (plus addressing)"), t("With +, mail for anna+shop reaches anna, unless an account has exactly that address. This also applies to groups, aliases and rooms.")],
     "auth.domain_addresses": [t("Default sign-in domain by IP address"), t("Each entry assigns a domain to an IP address of a node. Users of that domain who connect to the address can sign in without the domain name.")],
   } },
-  { at: "/records", title: t("Encryption"), settings: { "smtp.mta_sts": [t("MTA-STS policy mode"), t("An enforced policy makes senders defer mail rather than send it to your servers unencrypted.")] } },
+  { at: "/records", title: t("Encryption"), settings: {
+    "smtp.mta_sts": [t("MTA-STS policy mode"), t("An enforced policy makes senders defer mail rather than send it to your servers unencrypted.")],
+    "smtp.dane_exempt_domains": [t("Domains exempt from DANE"), t("Mail to these domains is sent without DNSSEC validation. List a domain if your name servers have an unsigned copy of its zone.")],
+  } },
   { at: "/queue", title: t("Delayed mail"), settings: {
     "queue.delay_report_hours": [t("Send a delay warning after"), t("The sender is notified if a message is still in the queue after this time.")],
     "queue.give_up_hours": [t("Maximum queue lifetime"), t("A message that cannot be delivered within this time is bounced to its sender.")],
