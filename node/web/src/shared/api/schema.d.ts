@@ -7265,8 +7265,8 @@ export interface components {
             /** @description The kind of account. */
             kind: components["schemas"]["RowKind"];
             /**
-             * @description The spreadsheet row number for a table of users, or a sequence number for other files. Rows
-             *     must be imported in this order.
+             * @description The line or spreadsheet row, or a sequence number for Kerio and Zimbra files. Rows must be
+             *     imported in the order in which they are listed.
              */
             line: number;
             /** @description The login name. It includes the domain if that differs from the domain of the import. */
@@ -8309,7 +8309,7 @@ export interface components {
              * @description The number of further remarks that were omitted.
              */
             more: number;
-            /** @description The first 5,000 remarks. */
+            /** @description Up to 5,000 remarks. */
             remarks: components["schemas"]["MigrationRemark"][];
         };
         /**
@@ -8329,6 +8329,11 @@ export interface components {
              * @description The number of minutes between the end of a user's run and the start of the next.
              */
             every_minutes?: number;
+            /**
+             * @description The source folders that are not migrated, together with their subfolders. `/` separates the
+             *     levels of a name, `*` matches any text, and case is ignored.
+             */
+            excluded_folders?: string[];
             /** @description The display name of the migration. */
             name: string;
             /**
@@ -9359,8 +9364,10 @@ export interface components {
              * @default
              */
             host: string;
+            /** @default null */
+            oauth: components["schemas"]["RelayOAuthClient"] | null;
             /**
-             * @description The password. If omitted, the stored password is kept.
+             * @description The password, or the client secret if `oauth` is set. If omitted, the stored one is kept.
              * @default null
              */
             password: string | null;
@@ -9371,6 +9378,12 @@ export interface components {
              */
             port: number | null;
             /**
+             * @description The domain that the provider names for the `include:` mechanism of SPF records. If omitted, the stored value is kept as long as
+             *     the host stays the same. Well-known providers are recognised without it.
+             * @default null
+             */
+            spf_include: string | null;
+            /**
              * @description The TLS mode.
              * @default starttls
              */
@@ -9380,6 +9393,18 @@ export interface components {
              * @default
              */
             user: string;
+        };
+        /**
+         * @description The OAuth client that obtains access tokens for XOAUTH2 authentication with the client
+         *     credentials grant.
+         */
+        RelayOAuthClient: {
+            /** @description The client ID, which Microsoft calls the application ID. */
+            client_id: string;
+            /** @description The scope of the token. If it is empty, the scope of Microsoft 365 is used. */
+            scope?: string;
+            /** @description The HTTPS URL of the token endpoint. */
+            token_url: string;
         };
         /** @description The result of a test connection to an SMTP server. */
         RelayTest: {
@@ -9407,11 +9432,14 @@ export interface components {
             dkim: components["schemas"]["DkimSignatures"];
             /** @description The host name; empty if no relay host is set. */
             host: string;
+            oauth?: components["schemas"]["RelayOAuthClient"] | null;
             /**
              * Format: int32
              * @description The port.
              */
             port: number;
+            /** @description The domain that SPF records must include for this host; empty if none was entered. */
+            spf_include?: string;
             /** @description The TLS mode. */
             tls: components["schemas"]["Protection"];
             /** @description The user name for SMTP authentication; empty for no authentication. */
@@ -10290,6 +10318,8 @@ export interface components {
             bind_name: string;
             /** @description The trusted CAs (PEM). If empty, the system's CAs are used. */
             ca: string;
+            /** @description The current name and address conflicts of the source's accounts. */
+            conflicts?: components["schemas"]["SyncConflictView"][];
             /**
              * @description The domain controllers, as `host` or `host:port`. If the list is empty, they are discovered
              *     through SRV records.
@@ -10443,6 +10473,18 @@ export interface components {
             name: string;
             /** @description The reason why the transfer is stalled; empty if it is progressing. */
             problem: string;
+        };
+        /** @description A name or address that the directory lists for an account, but that the account does not have. */
+        SyncConflictView: {
+            /**
+             * Format: uuid
+             * @description The ID of the account.
+             */
+            account: string;
+            /** @description What the account lacks, and why. */
+            message: string;
+            /** @description How to resolve the conflict. */
+            remedy: string;
         };
         /** @description A sample of the table as decoded with one candidate charset. */
         TableReading: {
@@ -10920,6 +10962,11 @@ export interface components {
         };
         /** @description A user. */
         UserView: components["schemas"]["AccountView"] & {
+            /**
+             * @description The name and address conflicts of a synchronised user. The field is omitted if there are
+             *     none.
+             */
+            conflicts?: components["schemas"]["SyncConflictView"][];
             /**
              * @description Whether the user is restricted to mail within the user's own domain, either directly or
              *     through a group.
