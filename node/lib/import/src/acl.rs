@@ -1,4 +1,5 @@
 //! Folder permissions, as IMAP (RFC 4314) and the ACL files of Dovecot and Courier express them.
+//! The sharees of calendars and address books are converted to the same form.
 
 /// The files in which Dovecot and Courier store the ACL of a Maildir.
 pub(crate) const ACL_FILES: [&str; 2] = ["dovecot-acl", "courierimapacl"];
@@ -17,15 +18,27 @@ pub enum AclSubject {
 }
 
 /// One entry of a folder's access control list.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AclEntry {
     /// The identifier as the source spells it.
     pub identifier: String,
     /// The rights, as the letters of RFC 4314.
     pub rights: String,
+    /// This is false for an invitation that the sharee has not accepted.
+    pub is_accepted: bool,
 }
 
 impl AclEntry {
+    /// Creates an entry that is in effect on the source.
+    pub(crate) fn new(identifier: &str, rights: &str) -> Self {
+        Self { identifier: identifier.to_owned(), rights: rights.to_owned(), is_accepted: true }
+    }
+
+    /// Returns whether the entry comes from Dovecot's global ACL file. GETACL marks it with `#`.
+    pub fn is_global(&self) -> bool {
+        self.identifier.trim_start_matches('-').starts_with('#')
+    }
+
     /// Returns whether the entry denies its rights.
     pub fn is_negative(&self) -> bool {
         self.identifier.starts_with('-')
@@ -34,7 +47,7 @@ impl AclEntry {
     /// Interprets the identifier. Names are returned in lower case.
     pub fn subject(&self) -> AclSubject {
         const GROUP_PREFIXES: [&str; 5] = ["$", "!$", "group:", "group=", "group-override="];
-        let name = self.identifier.trim_start_matches('-').to_lowercase();
+        let name = self.identifier.trim_start_matches(['-', '#']).to_lowercase();
         if let Some(group) = GROUP_PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix)) {
             return AclSubject::Group(group.to_owned());
         }
@@ -56,7 +69,7 @@ pub(crate) fn parse_file(file: &[u8]) -> Vec<AclEntry> {
         }
         .unwrap_or((line, ""));
         let rights = rest.split(':').next().unwrap_or_default().trim();
-        AclEntry { identifier: identifier.to_owned(), rights: rights.to_owned() }
+        AclEntry::new(identifier, rights)
     };
     let text = String::from_utf8_lossy(file);
     let lines = text.lines().map(str::trim);

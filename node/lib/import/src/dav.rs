@@ -2,6 +2,7 @@
 //! server, with discovery according to RFC 6764.
 
 mod client;
+mod invite;
 pub(crate) mod multistatus;
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,7 @@ use self::{
 };
 use crate::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFolder,
-    SourceItem, text::to_crlf,
+    SourceItem, acl::AclEntry, text::to_crlf,
 };
 
 /// The characters to encode in a user name or address that becomes part of a path.
@@ -31,10 +32,11 @@ const DEFAULT_OBJECT_SIZE: u64 = 16 << 10;
 /// Maximum number of home collections per principal.
 const MAX_HOMES: usize = 16;
 
-const NAMESPACES: &str = r#"xmlns="DAV:" xmlns:c="urn:ietf:params:xml:ns:caldav" xmlns:r="urn:ietf:params:xml:ns:carddav" xmlns:a="http://apple.com/ns/ical/""#;
+const NAMESPACES: &str = r#"xmlns="DAV:" xmlns:c="urn:ietf:params:xml:ns:caldav" xmlns:r="urn:ietf:params:xml:ns:carddav" xmlns:a="http://apple.com/ns/ical/" xmlns:cs="http://calendarserver.org/ns/" xmlns:oc="http://owncloud.org/ns""#;
 const COLLECTION_PROPERTIES: &str = "<resourcetype/><displayname/><current-user-principal/><c:calendar-home-set/>\
      <r:addressbook-home-set/><c:supported-calendar-component-set/><a:calendar-color/>\
-     <c:calendar-description/><r:addressbook-description/>";
+     <c:calendar-description/><r:addressbook-description/><oc:owner-principal/>";
+const SHARING_PROPERTIES: &str = "<invite/><cs:invite/><oc:invite/>";
 const OBJECT_PROPERTIES: &str = "<resourcetype/><getetag/><getlastmodified/><getcontentlength/>";
 
 /// The location of a user's calendars and address books, with the credentials to read them. It
@@ -103,6 +105,8 @@ pub struct DavSource {
     account: DavAccount,
     /// The server and path for each URL. This is filled on the first request.
     servers: Vec<(DavClient, String)>,
+    /// The collections of other users in the most recent listing.
+    shared: Vec<SourceFolder>,
 }
 
 fn propfind(properties: &str) -> String {
@@ -164,7 +168,7 @@ async fn discover_homes(
 }
 
 fn folder(server: &DavClient, found: DavResource) -> Option<Result<SourceFolder, SourceError>> {
-    let role = found.role.filter(|_| !found.is_shared)?;
+    let role = found.role?;
     let path = match server.resolve("/", &found.href) {
         Ok(path) => path,
         Err(error) => return Some(Err(error)),
@@ -183,7 +187,7 @@ fn folder(server: &DavClient, found: DavResource) -> Option<Result<SourceFolder,
 impl DavSource {
     /// Creates the source without sending any request.
     pub fn new(account: DavAccount) -> Self {
-        Self { account, servers: Vec::new() }
+        Self { account, servers: Vec::new(), shared: Vec::new() }
     }
 
     fn prepare(&mut self) -> Result<(), SourceError> {
@@ -206,6 +210,7 @@ impl DavSource {
 
     async fn list_collections(&mut self) -> Result<Listing<SourceFolder>, SourceError> {
         self.prepare()?;
+        self.shared.clear();
         let mut listing = Listing::<SourceFolder>::from(Vec::new());
         for (server, path) in &self.servers {
             let mut report = |path: &str, reason| {
@@ -225,10 +230,12 @@ impl DavSource {
                     .await
                 {
                     Ok(all) => {
-                        for found in all.into_iter().filter_map(|one| folder(server, one)) {
-                            match found {
-                                Ok(folder) => listing.items.push(folder),
-                                Err(error) => report(path, error.to_string()),
+                        for found in all {
+                            match (found.is_shared, folder(server, found)) {
+                                (true, Some(Ok(folder))) => self.shared.push(folder),
+                                (false, Some(Ok(folder))) => listing.items.push(folder),
+                                (false, Some(Err(error))) => report(path, error.to_string()),
+                                _ => {}
                             }
                         }
                     }
@@ -322,5 +329,29 @@ impl ImportSource for DavSource {
         _next: &'a [SourceItem],
     ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>> {
         Box::pin(self.fetch_objects(folder, entries))
+    }
+
+    fn notes(&self) -> Vec<ImportProblem> {
+        let reason = "the shared collection is not copied into this mailbox: it is migrated with \
+            its owner";
+        self.shared.iter().map(|folder| ImportProblem::new(folder.path.join("/"), reason)).collect()
+    }
+
+    fn skipped_folders(&self) -> Vec<SourceFolder> {
+        self.shared.clone()
+    }
+
+    /// A missing `invite` property counts as an empty list, because a server may remove the
+    /// property together with the last sharee.
+    fn acl<'a>(
+        &'a mut self,
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Option<Vec<AclEntry>>, SourceError>> {
+        Box::pin(async {
+            let (server, path) = self.locate(folder)?;
+            let body = propfind(SHARING_PROPERTIES);
+            let found = server.multistatus("PROPFIND", &path, "0", body).await?;
+            Ok(found.into_iter().next().map(|collection| collection.sharees))
+        })
     }
 }

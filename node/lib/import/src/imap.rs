@@ -151,8 +151,15 @@ impl ImapSession {
         };
         let status = self.connection.execute(command, handle).await?;
         if status.kind != StatusKind::Ok {
+            let remedy = match folder.key == "INBOX" && self.connection.has_capability("ACL") {
+                true => {
+                    " An ACL may hide the user's folders from a master user: in Dovecot, set \
+                    `acl_user = %u`."
+                }
+                false => "",
+            };
             return Err(SourceError::FolderUnreadable(format!(
-                "the server failed to open the folder: {}",
+                "the server failed to open the folder: {}{remedy}",
                 status.text
             )));
         }
@@ -311,6 +318,10 @@ impl ImportSource for ImapSource {
 
     fn notes(&self) -> Vec<ImportProblem> {
         self.notes.clone()
+    }
+
+    fn skipped_folders(&self) -> Vec<SourceFolder> {
+        self.tree.skipped_folders()
     }
 
     fn acl<'a>(

@@ -35,7 +35,13 @@ pub trait ImportSource: Send {
         Vec::new()
     }
 
-    /// Returns the permissions of a mail folder, or `None` if the source does not expose them.
+    /// Returns the folders that exist but that the most recent call of `folders` left out
+    /// deliberately. Only their keys and roles need to be set.
+    fn skipped_folders(&self) -> Vec<SourceFolder> {
+        Vec::new()
+    }
+
+    /// Returns the permissions of a folder, or `None` if the source does not expose them.
     fn acl<'a>(
         &'a mut self,
         _folder: &'a SourceFolder,

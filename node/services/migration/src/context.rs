@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use crate::{
     MigrationJob,
-    ledger::{LedgerStore, ShortHash},
+    ledger::{FolderMapping, LedgerStore, ShortHash},
     target::TargetMailbox,
     throttle::Throttle,
     tracker::ProgressTracker,
@@ -71,6 +71,11 @@ impl SourceRun<'_> {
         crate::ledger::hash(
             &[self.origin.as_bytes().as_slice(), &kind, folder.key.as_bytes()].concat(),
         )
+    }
+
+    /// Returns whether a mapping belongs to a folder of this source that is no longer synchronised.
+    pub(crate) fn is_skipped(&self, mapping: &FolderMapping) -> bool {
+        mapping.is_skipped && mapping.origin == self.origin
     }
 
     /// Returns whether so much is missing from the source that an accident is more likely than

@@ -88,6 +88,10 @@ pub(crate) struct FolderMapping {
     /// The shares that corresponded to the source's ACL at the last synchronisation, by grantee.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub shares: BTreeMap<Uuid, ShareAccess>,
+    /// The folder was excluded or skipped when the source last listed it. Its local copy is kept,
+    /// even if the folder is later deleted on the source.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_skipped: bool,
 }
 
 /// An append that is about to be requested.

@@ -19,6 +19,7 @@ mod imap;
 mod ledger;
 mod mail;
 mod objects;
+mod permissions;
 mod plan;
 mod progress;
 mod retry;

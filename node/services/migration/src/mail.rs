@@ -6,7 +6,6 @@
 mod append;
 mod dry_run;
 mod folders;
-mod permissions;
 mod sync_changes;
 
 use std::collections::{HashMap, HashSet};
@@ -19,6 +18,7 @@ use crate::{
     context::SourceRun,
     folder_names::{map_names, special_uses},
     ledger::{ImportedMessage, Ledger, ShortHash, shorten},
+    permissions::SharedFolder,
     retry::{RetryingSource, batches},
     target::{RemainingQuota, RunError},
     tracker::{describe_item, display_name},
@@ -31,7 +31,7 @@ struct FolderSync<'a> {
     folder_key: ShortHash,
     /// The local name to use if the folder has to be created.
     name: String,
-    /// Whether another source folder has the same local name.
+    /// Whether the local folder also contains the messages of another source folder.
     is_merged: bool,
     /// The number of new messages at the time of the comparison.
     new: u64,
@@ -101,6 +101,13 @@ pub(crate) async fn import(
     let mut all = Vec::new();
     let (names, mut uses) = (map_names(folders, &by_use), HashMap::<String, usize>::new());
     names.iter().for_each(|mapped| *uses.entry(mapped.name.clone()).or_default() += 1);
+    let skipped =
+        importer.ledger.folders.iter().filter(|(_, it)| source_run.is_skipped(&it.mapping));
+    let skipped: Vec<ShortHash> = skipped.map(|(key, _)| *key).collect();
+    // The local copy of a skipped folder stays, so a folder that was merged with it remains merged.
+    for local in skipped.iter().filter_map(|key| importer.mapped_folder(*key)) {
+        *uses.entry(local.name.clone()).or_default() += 1;
+    }
     for ((folder, mapped), purpose) in folders.iter().zip(names).zip(special_uses(folders)) {
         if mapped.is_adjusted {
             let reason = format!(
@@ -124,7 +131,7 @@ pub(crate) async fn import(
         importer.report_folder_error(folder, compared)?;
         all.push(sync);
     }
-    let listed = all.iter().map(|sync| sync.folder_key).collect();
+    let listed = all.iter().map(|sync| sync.folder_key).chain(skipped).collect();
     importer.mark_missing_folders(&listed);
     // A message that was moved while the folders were being listed may be in none of the listings.
     // If messages are missing in the final run, all folders are therefore listed again.
@@ -229,7 +236,13 @@ impl<'a> MailImporter<'a> {
                 self.sync_flags(sync.folder_key, &listing.items).await?;
             }
         }
-        self.sync_permissions(source, sync).await;
+        let shared = SharedFolder {
+            folder,
+            folder_key: sync.folder_key,
+            is_merged: sync.is_merged,
+            exists_locally: self.mapped_folder(sync.folder_key).is_some(),
+        };
+        shared.sync_permissions(run, source, self.ledger).await;
         Ok(())
     }
 

@@ -16,6 +16,7 @@ use crate::{
     context::SourceRun,
     entries::{self, ParsedFile},
     ledger::{ImportedItem, ImportedObject, Ledger, LedgerRecord, ShortHash, hash, shorten},
+    permissions::SharedFolder,
     retry::{RetryingSource, batches},
     target::{RemainingQuota, RunError, split_refusal, unexpected_response},
     tracker::{describe_item, display_name},
@@ -123,12 +124,42 @@ pub(crate) async fn import(
     if run.job == MigrationJob::Copy && run.syncs_changes && importer.is_complete {
         importer.remove_missing(&listed, superseded).await?;
     }
+    importer.sync_permissions(source, folders).await;
     Ok(())
 }
 
 impl ObjectImporter<'_> {
     fn imported_item(&self, folder_key: ShortHash, entry: &SourceItem) -> Option<&ImportedItem> {
         self.ledger.folders.get(&folder_key)?.objects.get(&entry.key)
+    }
+
+    /// Converts the sharees of each folder to shares. This follows the import, because the objects
+    /// show which local folders were filled from several source folders.
+    async fn sync_permissions(&mut self, source: &mut RetryingSource, folders: &[SourceFolder]) {
+        let (source_run, run) = (self.source_run, self.source_run.run);
+        let mut filled_from = HashMap::<u64, HashSet<ShortHash>>::new();
+        let states = self.ledger.folders.iter();
+        for (key, state) in states.filter(|(_, it)| it.mapping.origin == source_run.origin) {
+            for object in state.objects.values().flat_map(|item| &item.objects) {
+                filled_from.entry(object.folder).or_default().insert(*key);
+            }
+        }
+        for folder in folders {
+            let folder_key = source_run.folder_key(folder);
+            let target = self.ledger.folders.get(&folder_key).map(|it| it.mapping.target);
+            let mut sources = target.and_then(|id| filled_from.get(&id)).into_iter().flatten();
+            let is_merged = sources.any(|key| *key != folder_key);
+            let exists_locally = self.local_folders.iter().any(|it| Some(it.id.0) == target);
+            let shared = SharedFolder { folder, folder_key, is_merged, exists_locally };
+            shared.sync_permissions(run, source, self.ledger).await;
+            let Some(state) = self.ledger.folders.get(&folder_key) else { continue };
+            let mut objects = state.objects.values().flat_map(|item| &item.objects);
+            if !state.mapping.shares.is_empty() && objects.any(|it| Some(it.folder) != target) {
+                let reason = "they are stored in a separate folder, to which the permissions were \
+                    not applied: share it manually if appropriate";
+                run.tracker.report_missing(&display_name(folder), "the tasks or notes", reason);
+            }
+        }
     }
 
     /// Imports one folder and returns the keys of its items. Objects that changed items no longer
@@ -356,11 +387,14 @@ impl ObjectImporter<'_> {
         mut gone: Vec<ImportedObject>,
     ) -> Result<(), RunError> {
         let (source_run, mut records, mut retained) = (self.source_run, Vec::new(), HashSet::new());
+        let mut skipped = HashSet::new();
         for (id, state) in &self.ledger.folders {
             for (key, item) in &state.objects {
                 let is_listed =
                     listed.get(id).map_or(!source_run.is_server, |keys| keys.contains(key));
-                if is_listed || state.mapping.origin != source_run.origin {
+                if source_run.is_skipped(&state.mapping) {
+                    skipped.extend(item.objects.iter().map(|it| (it.folder, it.ident.clone())));
+                } else if is_listed || state.mapping.origin != source_run.origin {
                     retained.extend(item.objects.iter().map(|it| (it.folder, it.ident.clone())));
                 } else {
                     gone.extend(item.objects.iter().cloned());
@@ -368,7 +402,10 @@ impl ObjectImporter<'_> {
                 }
             }
         }
-        gone.retain(|it| !retained.contains(&(it.folder, it.ident.clone())));
+        gone.retain(|it| {
+            let key = (it.folder, it.ident.clone());
+            !retained.contains(&key) && !skipped.contains(&key)
+        });
         if source_run.is_mass_deletion(
             gone.len(),
             gone.len() + retained.len(),

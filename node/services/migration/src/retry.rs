@@ -143,6 +143,10 @@ impl RetryingSource {
         self.source.notes()
     }
 
+    pub(crate) fn skipped_folders(&self) -> Vec<SourceFolder> {
+        self.source.skipped_folders()
+    }
+
     /// Reads the permissions of a folder. The request is not retried, because every run repeats it.
     pub(crate) async fn acl(
         &mut self,

@@ -2,13 +2,13 @@
 
 use std::collections::HashSet;
 
-use posthouse_import::{FolderRole, ImportSource, SourceError};
+use posthouse_import::{FolderRole, ImportSource, SourceError, SourceFolder};
 use posthouse_store::{FolderUse, PUBLIC_FOLDERS};
 
 use crate::{
     context::{MigrationRun, SourceRun},
     folder_names::is_excluded,
-    ledger::{Ledger, LedgerRecord, ShortHash},
+    ledger::{FolderMapping, Ledger, LedgerRecord, ShortHash},
     mail, objects,
     retry::RetryingSource,
     target::{RunError, unexpected_response},
@@ -68,23 +68,44 @@ impl MigrationRun {
 }
 
 impl SourceRun<'_> {
+    /// Records whether folders that an earlier run has copied are now skipped.
+    fn record_skipped(&self, ledger: &mut Ledger, folders: &[SourceFolder], is_skipped: bool) {
+        for key in folders.iter().map(|folder| self.folder_key(folder)) {
+            let mapping = ledger.folders.get(&key).map(|state| &state.mapping);
+            if let Some(mapping) = mapping.filter(|it| it.is_skipped != is_skipped) {
+                let mapping = FolderMapping { is_skipped, ..mapping.clone() };
+                ledger.record(LedgerRecord::Folder(key, Some(mapping)));
+            }
+        }
+    }
+
     async fn execute(
         mut self,
         mut source: RetryingSource,
         ledger: &mut Ledger,
     ) -> Result<(), RunError> {
-        let is_public = self.run.owner().is_some_and(|owner| owner.is_public())
-            && source.select_public_folders();
+        let is_public_account = self.run.owner().is_some_and(|owner| owner.is_public());
+        let is_public = is_public_account && source.select_public_folders();
+        // The account borrows a user's name to read the public namespace. The migration's other
+        // servers would return that user's private calendars and contacts.
+        if is_public_account && !is_public && self.is_server && !self.other_sources.is_empty() {
+            let reason = "they were skipped, because CalDAV and CardDAV have no public namespace";
+            self.run.tracker.report_warning("", "calendars and address books", reason);
+            return Ok(());
+        }
         let mut listing = source.folders().await?;
         self.run.tracker.report_problems("", &listing.problems);
         self.run.tracker.report_notes("", &source.notes());
-        let patterns = &self.run.excluded_folders;
+        let (patterns, mut skipped) = (&self.run.excluded_folders, source.skipped_folders());
         for folder in
             listing.items.extract_if(.., |it| patterns.iter().any(|one| is_excluded(it, one)))
         {
             let reason = "it is excluded in the migration's settings";
             self.run.tracker.report_warning(&display_name(&folder), "the folder", reason);
+            skipped.push(folder);
         }
+        self.record_skipped(ledger, &skipped, true);
+        self.record_skipped(ledger, &listing.items, false);
         for folder in listing.items.iter_mut().filter(|_| is_public) {
             folder.path.insert(0, PUBLIC_FOLDERS.to_owned());
             folder.role = FolderRole::Mail;

@@ -1,5 +1,6 @@
 //! Tests that run migrations from an in-memory source into a real store and directory.
 
+mod dav_sharees;
 mod file_sources;
 mod imap_sources;
 mod mail;
@@ -7,6 +8,7 @@ mod object_files;
 mod objects;
 mod permissions;
 mod scheduler;
+mod skipped_folders;
 mod unreliable_source;
 
 use std::{
@@ -23,7 +25,7 @@ use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
 use posthouse_directory::{Directory, DirectoryOptions};
 use posthouse_import::{
     FetchResult, FolderRole, ImportSource, Listing, SourceError, SourceFlags, SourceFolder,
-    SourceItem,
+    SourceItem, acl::AclEntry,
 };
 use posthouse_store::{
     DeletedItemRetention, FolderId, MailboxId, Quota, Request, Response, Store, StoreOptions,
@@ -165,6 +167,7 @@ struct MockState {
     listing_overrides: BTreeMap<String, VecDeque<Option<Listing<SourceItem>>>>,
     /// Fetching a larger batch drops the connection.
     max_batch: Option<usize>,
+    acls: BTreeMap<&'static str, Vec<AclEntry>>,
 }
 
 /// An in-memory source server.
@@ -267,6 +270,13 @@ impl ImportSource for MockSource {
         Box::pin(async move {
             if is_bad { Err(SourceError::Transient("dropped".into())) } else { Ok(all.into()) }
         })
+    }
+
+    fn acl<'a>(
+        &'a mut self,
+        folder: &'a SourceFolder,
+    ) -> BoxFuture<'a, Result<Option<Vec<AclEntry>>, SourceError>> {
+        Box::pin(async { Ok(self.0.lock().acls.get(folder.key.as_str()).cloned()) })
     }
 
     fn fetch<'a>(

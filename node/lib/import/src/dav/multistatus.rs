@@ -2,7 +2,8 @@
 
 use posthouse_net::{percent, xml::Element};
 
-use crate::{FolderRole, xml};
+use super::invite;
+use crate::{FolderRole, acl::AclEntry, xml};
 
 /// One resource in a multistatus response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,6 +15,8 @@ pub(crate) struct DavResource {
     pub(super) role: Option<FolderRole>,
     /// The collection belongs to another user and is only shared with this one.
     pub(super) is_shared: bool,
+    /// The users and groups with whom the owner has shared the collection.
+    pub(super) sharees: Vec<AclEntry>,
     pub(super) name: String,
     pub(super) colour: Option<String>,
     pub(super) description: Option<String>,
@@ -64,12 +67,17 @@ fn parse_resource(response: &Element) -> Option<DavResource> {
         (_, true) => Some(FolderRole::Calendar),
         _ => None,
     };
+    let href = response.child_named("href")?.text().trim().to_owned();
+    // Nextcloud has no resource type for a collection of another user, but marks its name.
+    let is_nextcloud_share =
+        property("owner-principal").is_some() && last_segment(&href).contains("_shared_by_");
     Some(DavResource {
-        href: response.child_named("href")?.text().trim().to_owned(),
+        href,
         is_collection: is("collection") || role.is_some(),
         is_principal: is("principal"),
         role,
-        is_shared: is("shared"),
+        is_shared: is("shared") || is_nextcloud_share,
+        sharees: invite::parse(lists.iter().flat_map(|list| list.children_named("invite"))),
         name: text("displayname").unwrap_or_default(),
         colour: text("calendar-color").as_deref().and_then(colour),
         description: text("calendar-description").or_else(|| text("addressbook-description")),

@@ -125,6 +125,34 @@ async fn collections_are_discovered_from_the_server_url_and_fetched() {
 }
 
 #[tokio::test]
+async fn sharees_are_read_from_each_invite_property() {
+    let apple = "<invite xmlns='http://calendarserver.org/ns/'>\
+        <organizer><d:href>mailto:anna@x.test</d:href></organizer>\
+        <user><d:href>mailto:bob@x.test</d:href><invite-accepted/><access><read-write/></access></user>\
+        <user><d:href>/principals/chen/</d:href><invite-noresponse/><access><read/></access></user></invite>";
+    let webdav = "<invite xmlns='DAV:'>\
+        <sharee><href>/principals/anna</href><share-access><shared-owner/></share-access></sharee>\
+        <sharee><href>mailto:bob@x.test</href><share-access><read-write/></share-access><invite-accepted/></sharee></invite>";
+    let nextcloud = "<invite xmlns='http://owncloud.org/ns'><user>\
+        <d:href>principal:principals/groups/R%26D+Team</d:href><invite-accepted/><access><read/></access></user></invite>";
+    let bob = AclEntry::new("user=bob@x.test", "lrswite");
+    let chen = AclEntry { is_accepted: false, ..AclEntry::new("user=chen", "lr") };
+    for (invite, expected) in [
+        (webdav, vec![bob.clone()]),
+        (&[apple, webdav].concat(), vec![bob, chen]),
+        (nextcloud, vec![AclEntry::new("group=R&D Team", "lr")]),
+        ("", Vec::new()),
+    ] {
+        let properties = format!("{CALENDAR}<owner-principal/>{invite}");
+        let response = multistatus(&[("/a/", &properties), ("/b_shared_by_bob/", &properties)]);
+        let mut source = dav(serve(move |_| response.clone()).await.0 + "/{name}/", false);
+        let folders = source.folders().await.unwrap().items;
+        assert_eq!((folders.len(), source.skipped_folders().len()), (1, 1));
+        assert_eq!(source.acl(&folders[0]).await.unwrap(), Some(expected), "{invite}");
+    }
+}
+
+#[tokio::test]
 async fn administrator_login_returns_only_the_owners_collections() {
     let (url, _) = serve(|request| match request {
         "PROPFIND /x.test/anna/" => multistatus(&[

@@ -68,6 +68,14 @@ impl ListEntry {
     fn has(&self, attribute: &str) -> bool {
         self.attributes.iter().any(|one| one == attribute)
     }
+
+    fn is_selectable(&self) -> bool {
+        !self.has("\\noselect") && !self.has("\\nonexistent")
+    }
+}
+
+fn bytes_to_key(name: &[u8]) -> String {
+    name.iter().copied().map(char::from).collect()
 }
 
 /// Converts a folder key back to the raw name. Each character of the key represents one byte.
@@ -103,8 +111,7 @@ pub(super) fn acl_entries(response: &ImapResponse) -> Option<Vec<AclEntry>> {
     let [word, _, pairs @ ..] = values.as_slice() else { return None };
     let text =
         |value: Option<&ImapValue>| value.and_then(ImapValue::text).unwrap_or_default().to_owned();
-    let entry =
-        |pair: &[ImapValue]| AclEntry { identifier: text(pair.first()), rights: text(pair.get(1)) };
+    let entry = |pair: &[ImapValue]| AclEntry::new(&text(pair.first()), &text(pair.get(1)));
     word.is("ACL").then(|| pairs.chunks(2).map(entry).collect())
 }
 
@@ -155,7 +162,7 @@ impl FolderTree {
     pub(super) fn folders(&self) -> (Listing<SourceFolder>, Vec<ImportProblem>) {
         let (mut items, mut notes) = (Vec::new(), self.server_notes());
         for (name, listed) in &self.listed {
-            if name.is_empty() || listed.has("\\noselect") || listed.has("\\nonexistent") {
+            if name.is_empty() || !listed.is_selectable() {
                 continue;
             }
             match self.folder(name, listed) {
@@ -179,6 +186,15 @@ impl FolderTree {
             notes.extend(skipped.map(|folder| ImportProblem::new(folder.path.join("/"), reason)));
         }
         (Listing { items, problems: self.problems() }, notes)
+    }
+
+    /// Returns the folders that exist but are not imported. Only their keys are set.
+    pub(super) fn skipped_folders(&self) -> Vec<SourceFolder> {
+        let imported: HashSet<_> = self.folders().0.items.into_iter().map(|it| it.key).collect();
+        let selectable = self.listed.iter().filter(|(_, listed)| listed.is_selectable());
+        let keys = selectable.map(|(name, _)| bytes_to_key(name));
+        let skipped = keys.filter(|key| !imported.contains(key));
+        skipped.map(|key| SourceFolder { key, ..SourceFolder::default() }).collect()
     }
 
     fn hides_gmail_folder(&self, attributes: &[&str]) -> bool {
@@ -273,7 +289,7 @@ impl FolderTree {
             None => FolderRole::Mail,
         };
         let subscribed = is_inbox || self.subscribed.is_empty() || self.subscribed.contains(name);
-        let key = name.iter().copied().map(char::from).collect();
+        let key = bytes_to_key(name);
         Ok(SourceFolder { key, path, role, subscribed, colour: None, description: None })
     }
 

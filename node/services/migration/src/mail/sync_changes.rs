@@ -193,7 +193,9 @@ impl MailImporter<'_> {
         });
         let states = self.ledger.folders.iter();
         let kept = states.filter(|(id, it)| {
-            it.mapping.origin == source_run.origin && !self.trash_folders.contains(id)
+            it.mapping.origin == source_run.origin
+                && !it.mapping.is_skipped
+                && !self.trash_folders.contains(id)
         });
         let total = kept.map(|(_, state)| state.messages.len()).sum();
         let count =

@@ -85,7 +85,7 @@ pub(super) async fn filled_folders(site: &TestNode) -> Vec<String> {
     names
 }
 
-const EXCHANGE: (&str, &str) = ("The Microsoft Exchange IMAP4 service is ready.", "");
+pub(super) const EXCHANGE: (&str, &str) = ("The Microsoft Exchange IMAP4 service is ready.", "");
 const GMAIL: (&str, &str) = ("Gimap ready", "X-GM-EXT-1");
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,18 +3,18 @@ use posthouse_store::{Object, ObjectChange, ObjectSelector, Precondition, Proper
 use super::*;
 use crate::entries;
 
-fn part(kind: &str, uid: &str, summary: &str) -> String {
+pub(super) fn part(kind: &str, uid: &str, summary: &str) -> String {
     format!(
         "BEGIN:{kind}\r\nUID:{uid}\r\nDTSTAMP:20260101T000000Z\r\nDTSTART:20300101T100000Z\r\nSUMMARY:{summary}\r\n\
          ORGANIZER:mailto:anna@example.test\r\nATTENDEE:mailto:guest@example.org\r\nEND:{kind}\r\n"
     )
 }
 
-fn calendar(parts: &str) -> String {
+pub(super) fn calendar(parts: &str) -> String {
     format!("BEGIN:VCALENDAR\r\nPRODID:old\r\nVERSION:2.0\r\nX-OLD:1\r\n{parts}END:VCALENDAR\r\n")
 }
 
-fn event(uid: &str, summary: &str) -> String {
+pub(super) fn event(uid: &str, summary: &str) -> String {
     calendar(&part("VEVENT", uid, summary))
 }
 
@@ -23,7 +23,7 @@ fn rewrite(source: &MockSource, key: &str, text: String) {
 }
 
 /// Returns all local objects, by folder name and UID.
-async fn objects(site: &TestNode) -> BTreeMap<String, (FolderId, Object)> {
+pub(super) async fn objects(site: &TestNode) -> BTreeMap<String, (FolderId, Object)> {
     let mut all = BTreeMap::new();
     for local in
         site.target.stores.object_folders(site.target.mailbox, None).await.unwrap().unwrap()

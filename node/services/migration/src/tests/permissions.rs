@@ -16,7 +16,7 @@ fn actor() -> Actor {
 }
 
 /// Starts a node with the users anna, bob and chen, and the group sales.
-async fn site_with_colleagues() -> TestNode {
+pub(super) async fn site_with_colleagues() -> TestNode {
     let site = TestNode::new().await;
     let directory = &site.migrations.directory;
     let anna = directory.account(AccountId(create_anna(&site).await)).unwrap();
@@ -36,13 +36,17 @@ async fn shares(site: &TestNode, name: &str) -> Vec<Share> {
     site.migrations.directory.folder_shares(AccountId(site.target.mailbox.0), folder)
 }
 
-/// Returns the shares of a folder as `name level`, sorted and separated by commas.
-async fn grants(site: &TestNode, folder: &str) -> String {
+pub(super) async fn grants(site: &TestNode, folder: &str) -> String {
+    describe(site, shares(site, folder).await)
+}
+
+/// Returns the shares as `name level`, sorted and separated by commas.
+pub(super) fn describe(site: &TestNode, shares: Vec<Share>) -> String {
     let line = |share: Share| {
         let name = site.migrations.directory.sharee_name(share.grantee).unwrap();
         format!("{} {:?}", name.replace("@example.test", ""), share.access)
     };
-    let mut all: Vec<_> = shares(site, folder).await.into_iter().map(line).collect();
+    let mut all: Vec<_> = shares.into_iter().map(line).collect();
     all.sort();
     all.join(", ")
 }
@@ -64,6 +68,8 @@ async fn imap_acl_becomes_shares_unless_another_entry_restricts_it() {
         ("anyone lr bob lr chen lr -bob r", "chen Read", "anyone (lr)"),
         ("$sales lr bob \"\" chen lr", "chen Read", "$sales (lr)"),
         ("bob lr -$sales r", "", "bob (lr)"),
+        ("#bob lrswite chen lr", "chen Read", "#bob (lrswite): it was skipped"),
+        ("#bob \"\" bob lr chen lr", "chen Read", "bob (lr): another entry restricts it"),
     ] {
         let response = format!("* ACL Team anna lrswipkxtea {acl}\n$ OK");
         let remarks = copy_with_acl(&site, &response).await;
@@ -123,8 +129,8 @@ async fn source_names_of_migrated_users_take_precedence_over_local_names() {
     assert_eq!(grants(&site, "INBOX").await, "chen Read");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_public_folder_account_receives_only_the_public_namespace() {
+/// Starts a node whose target is the account for public folders.
+pub(super) async fn public_site() -> TestNode {
     let site = site_with_colleagues().await;
     let directory = &site.migrations.directory;
     let owner = directory.account(AccountId(site.target.mailbox.0)).unwrap();
@@ -136,7 +142,12 @@ async fn the_public_folder_account_receives_only_the_public_namespace() {
     directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
     let site = TestNode { target, ..site };
     site.set_quota(Quota::default()).await;
+    site
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_public_folder_account_receives_only_the_public_namespace() {
+    let site = public_site().await;
     let folders = ["() INBOX", "() Work", "() Users/bob/Team", "(\\Archive) Common/News/2026"];
     let overrides = [NAMESPACES, ("GETACL", "* ACL Common/News/2026 anyone lrs\n$ OK")];
     copy(&site, server(("Dovecot", "NAMESPACE ACL"), &folders, &overrides).await).await.unwrap();

@@ -4,18 +4,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_directory::{Account, AccountId, AccountKind, Change, Directory, Share, ShareAccess};
-use posthouse_import::acl::{AclEntry, AclSubject};
+use posthouse_import::{
+    SourceFolder,
+    acl::{AclEntry, AclSubject},
+};
 use uuid::Uuid;
 
-use super::{FolderSync, MailImporter};
 use crate::{
     MigrationJob,
     context::MigrationRun,
-    ledger::{FolderMapping, LedgerRecord},
+    ledger::{FolderMapping, Ledger, LedgerRecord, ShortHash},
     retry::RetryingSource,
     scheduler::actor,
     tracker::display_name,
 };
+
+/// A mail folder, calendar or address book whose permissions are migrated.
+pub(crate) struct SharedFolder<'a> {
+    pub folder: &'a SourceFolder,
+    pub folder_key: ShortHash,
+    /// Whether a share of the local folder would also expose another source folder.
+    pub is_merged: bool,
+    pub exists_locally: bool,
+}
 
 /// The access levels, each with its name and the rights that it adds to the level before it.
 const LEVELS: [(ShareAccess, &str, &str); 3] = [
@@ -82,26 +93,48 @@ fn is_restricted(grantee: Grantee, restrictions: &[&(&AclEntry, Option<Grantee>)
         Grantee::Several(_) => entry.is_negative() || entry.subject() != AclSubject::Anyone,
         Grantee::User(_) => {
             let overrides = entry.is_negative()
+                || entry.is_global()
                 || ["!$", "group-override="].iter().any(|it| entry.identifier.starts_with(it));
             overrides && !matches!(other, Some(other @ Grantee::User(_)) if *other != grantee)
         }
     })
 }
 
+/// Returns the reason why an entry is deliberately not migrated.
+fn skip_reason(owner: &Account, entry: &AclEntry) -> Option<&'static str> {
+    if !entry.is_accepted {
+        Some("it was skipped, because the invitation has not been accepted")
+    } else if entry.is_global() && !owner.is_public() {
+        // Such an entry commonly gives a master user access to every mailbox.
+        Some("it was skipped, because Dovecot's global ACL is applied only to public folders")
+    } else {
+        None
+    }
+}
+
 /// Returns the shares that correspond to an ACL, and reports the result for each entry.
 fn plan_shares(
     run: &MigrationRun,
     owner: &Account,
-    sync: &FolderSync<'_>,
+    sync: &SharedFolder<'_>,
     acl: &[AclEntry],
 ) -> BTreeMap<Uuid, ShareAccess> {
     let mut entries: Vec<_> = acl.iter().map(|entry| (entry, resolve(run, owner, entry))).collect();
     entries.retain(|(_, grantee)| *grantee != Some(Grantee::User(owner.id)));
     let is_grant = |entry: &AclEntry| !entry.is_negative() && access_level(entry).is_some();
-    let restrictions: Vec<_> = entries.iter().filter(|(entry, _)| !is_grant(entry)).collect();
+    let restrictions: Vec<_> =
+        entries.iter().filter(|(entry, _)| entry.is_accepted && !is_grant(entry)).collect();
     let (folder, mut shares) = (display_name(sync.folder), BTreeMap::new());
     for (entry, grantee) in &entries {
-        let what = format!("the permission for {} ({})", entry.identifier, entry.rights);
+        let rights = match access_level(entry) {
+            Some((_, level)) if !sync.folder.role.is_mail() => level,
+            _ => entry.rights.as_str(),
+        };
+        let what = format!("the permission for {} ({rights})", entry.identifier);
+        if let Some(reason) = skip_reason(owner, entry) {
+            run.tracker.report_warning(&folder, &what, reason);
+            continue;
+        }
         let Some((access, level)) = access_level(entry).filter(|_| !entry.is_negative()) else {
             run.tracker.report_warning(&folder, &what, "it grants no read access and was skipped");
             continue;
@@ -130,34 +163,33 @@ fn plan_shares(
     shares
 }
 
-impl MailImporter<'_> {
+impl SharedFolder<'_> {
     /// Applies the changes that the folder's ACL has had since the last run. A share that was
     /// changed on this server in the meantime is kept.
-    pub(super) async fn sync_permissions(
-        &mut self,
+    pub(crate) async fn sync_permissions(
+        &self,
+        run: &MigrationRun,
         source: &mut RetryingSource,
-        sync: &FolderSync<'_>,
+        ledger: &mut Ledger,
     ) {
-        let run = self.source_run.run;
         let Some(owner) = run.owner().filter(|_| run.syncs_changes) else { return };
         let report = |reason: &str| {
             let reason = format!("they were not migrated: {reason}");
-            run.tracker.report_missing(&display_name(sync.folder), "the permissions", &reason);
+            run.tracker.report_missing(&display_name(self.folder), "the permissions", &reason);
         };
-        let wanted = match source.acl(sync.folder).await {
+        let wanted = match source.acl(self.folder).await {
             Ok(None) => return,
             Ok(Some(acl)) if acl.len() > Share::MAX => {
                 return report(&format!("the folder has more than {} entries", Share::MAX));
             }
-            Ok(Some(acl)) => plan_shares(run, &owner, sync, &acl),
+            Ok(Some(acl)) => plan_shares(run, &owner, self, &acl),
             Err(error) => return report(&error.to_string()),
         };
-        let Some(mapping) = self.ledger.folders.get(&sync.folder_key).map(|it| it.mapping.clone())
+        let Some(mapping) = ledger.folders.get(&self.folder_key).map(|it| it.mapping.clone())
         else {
             return;
         };
-        let exists = self.mapped_folder(sync.folder_key).is_some();
-        if run.job != MigrationJob::Copy || !exists || mapping.shares == wanted {
+        if run.job != MigrationJob::Copy || !self.exists_locally || mapping.shares == wanted {
             return;
         }
         let current = run.directory.folder_shares(owner.id, mapping.target).into_iter();
@@ -175,6 +207,6 @@ impl MailImporter<'_> {
             return report(&error.to_string());
         }
         let mapping = FolderMapping { shares: wanted, ..mapping };
-        self.ledger.record(LedgerRecord::Folder(sync.folder_key, Some(mapping)));
+        ledger.record(LedgerRecord::Folder(self.folder_key, Some(mapping)));
     }
 }
