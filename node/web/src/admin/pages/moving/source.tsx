@@ -54,10 +54,12 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
   const [name, setName] = useState(plan?.settings.name ?? t("Old server"));
   const [rows, setRows] = useState<Row[]>(plan?.settings.origins.map((origin, at) => ({ ...row(origin), kept: plan.has_passwords[at] ?? false })) ?? [imap(OTHER)]);
   const [pace, setPace] = useState({ at_once: plan?.settings.at_once ?? 4, every_minutes: plan?.settings.every_minutes ?? 60 });
+  const [excluded, setExcluded] = useState(plan?.settings.excluded_folders?.join("\n") ?? "");
   const save = useMutation({
     mutationFn: () => {
       const origins = rows.map(({ origin }) => (origin.kind === "dav" ? { ...origin, urls: origin.urls.map((url) => url.trim()).filter(Boolean) } : origin));
-      const body = { settings: { ...plan?.settings, ...pace, name: name.trim(), origins }, passwords: rows.map((one) => one.password || null) };
+      const excluded_folders = excluded.split("\n").map((line) => line.trim()).filter(Boolean);
+      const body = { settings: { ...plan?.settings, ...pace, name: name.trim(), origins, excluded_folders }, passwords: rows.map((one) => one.password || null) };
       return plan ? api("put", "/migrations/{id}", { at: { id: plan.id }, body }) : api("post", "/migrations", { body });
     },
     onSuccess: async (saved) => {
@@ -106,6 +108,8 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
         <NumberInput label={t("Concurrent users")} min={1} max={32} allowDecimal={false} value={pace.at_once} error={fieldError(save.error, "at_once")} onChange={(value) => setPace({ ...pace, at_once: Number(value) })} />
         <NumberInput label={t("Minutes between runs")} min={1} allowDecimal={false} value={pace.every_minutes} error={fieldError(save.error, "every_minutes")} onChange={(value) => setPace({ ...pace, every_minutes: Number(value) })} />
       </Group>
+      <Textarea {...PLAIN} label={t("Excluded folders")} description={t("Enter one source folder per line. Its subfolders are also skipped. / separates levels, and * matches any text.")} autosize
+        value={excluded} error={fieldError(save.error, "excluded_folders")} onChange={(e) => setExcluded(e.currentTarget.value)} />
       <Text size="sm" c="dimmed">{t("The source server is not modified, and saving does not start copying.")}</Text>
     </Editor>
   );
