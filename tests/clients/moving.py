@@ -53,7 +53,7 @@ class Server:
 class Dovecot(Server):
     """With a master user. `mail`/name is the Maildir of each person."""
 
-    def __init__(self, base, passwords):
+    def __init__(self, base, passwords, extra_config=""):
         super().__init__(base)
         is_root = os.geteuid() == 0
         self.user = pwd.getpwnam("nobody") if is_root else pwd.getpwuid(os.geteuid())
@@ -111,6 +111,7 @@ service imap-login {{
     ssl = yes
   }}
 }}
+{extra_config}
 """)
         self.start(self.imaps, "dovecot", "-F", "-c", config)
 
