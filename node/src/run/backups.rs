@@ -46,7 +46,7 @@ impl BackupService {
             BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
         let restores =
             RestoreService::new(parts.directory.clone(), parts.stores.clone(), plans.clone());
-        let restores = restore::run(restores, parts.node);
+        let restores = restore::run(restores, parts.node, self.layout.data.join("restore-scratch"));
         let runner =
             BackupRunner::new(parts, plans, folder, Arc::new(move |at| self.backup_header(at)));
         tokio::join!(runner.run(), restores);

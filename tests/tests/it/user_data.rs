@@ -10,7 +10,7 @@ use posthouse_tests::{
     cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
     dav::{DavClient, event},
     nemesis::faketime_wrapper,
-    node::{PASSWORD, TestNode},
+    node::{PASSWORD, TestNode, server_binary},
 };
 
 /// The columns of the table, in the order of the manual.
@@ -20,6 +20,7 @@ enum Operation {
     UserRename,
     DomainRename,
     DisasterRecovery,
+    RestoreToRecreatedUser,
     MailboxRestore,
     Export,
     Transfer,
@@ -123,6 +124,16 @@ fn operations_keep_the_kinds_of_data_that_the_table_lists() -> Result<()> {
         Ok(())
     })?;
     wrong.extend(wrong_cells(Transfer, &Client::new(node, "chen", NEW)?));
+
+    // The new account has the address in the restore point, except for the renamed domain.
+    let password = std::fs::File::open(annika.file("password", PASSWORD)?)?;
+    let mut add = std::process::Command::new(server_binary());
+    add.args(["user", "add", "anna", "--password-stdin", "--data"]).arg(node.data());
+    let added = add.stdin(password).output()?;
+    ensure!(added.status.success(), "{added:?}");
+    let anna = wait(TIMEOUT, || Client::new(node, "anna", NEW))?;
+    anna.cli("backup restore-items anna --to anna --way missing --yes")?;
+    wrong.extend(wrong_cells(RestoreToRecreatedUser, &anna));
     ensure!(wrong.is_empty(), "{wrong:#?}");
     Ok(())
 }
@@ -134,6 +145,7 @@ fn manual_contains_the_table() {
         // The manual has one column for the operations that keep everything.
         let columns = [
             &[Move, UserRename, DomainRename, DisasterRecovery][..],
+            &[RestoreToRecreatedUser],
             &[MailboxRestore],
             &[Export],
             &[Transfer],

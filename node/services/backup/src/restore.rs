@@ -12,6 +12,8 @@ mod folder_kind;
 mod jobs;
 mod live;
 mod runner;
+mod saved_directory;
+mod settings;
 mod target;
 #[cfg(test)]
 mod tests;

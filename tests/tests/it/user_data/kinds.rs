@@ -5,7 +5,7 @@ use posthouse_tests::node::PASSWORD;
 use serde_json::{Value, json};
 
 use super::{
-    Operation::{self, Export, MailboxRestore, Transfer},
+    Operation::{self, Export, MailboxRestore, RestoreToRecreatedUser, Transfer},
     client::Client,
 };
 
@@ -21,6 +21,8 @@ pub(super) struct Kind {
 /// These operations put the contents of a mailbox into another account, so they do not carry what
 /// belongs to the original account.
 const CONTENTS_ONLY: &[Operation] = &[MailboxRestore, Export, Transfer];
+/// These operations end with a new account, even if it replaces the deleted owner.
+const NEW_ACCOUNT: &[Operation] = &[RestoreToRecreatedUser, MailboxRestore, Export, Transfer];
 
 const MESSAGE: &str = "From: eva@remote.example\r\nSubject: Kept\r\n\r\nFrom here on.\r\n";
 const DATE: &str = "12-Mar-2025 08:15:00 +0000";
@@ -110,7 +112,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Access to other users' folders",
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| {
             user.login("bob", PASSWORD)?.ok("CREATE Offers")?;
             user.cli("folder share bob Offers USER").map(drop)
@@ -186,7 +188,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Calendar publication",
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| user.cli("calendar publish USER Sport --busy-only").map(drop),
         exists: |user| has_collection(user, &["Sport", "\"busy_only\":true"]),
     },
@@ -219,7 +221,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Membership and signature of a shared mailbox",
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| {
             user.cli("shared-mailbox add support")?;
             user.cli("delegate add support USER")?;
@@ -238,13 +240,13 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Scheduled messages",
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| user.schedule(user.name, "Tomorrow", 86_400),
         exists: |user| has_record(user, "EmailSubmission", &["pending", "bob@"]),
     },
     Kind {
         name: "Recoverable items",
-        lost_by: &[MailboxRestore, Export],
+        lost_by: &[RestoreToRecreatedUser, MailboxRestore, Export],
         create: |user| {
             let append = "APPEND INBOX (\\Deleted) {20+}\r\nSubject: Deleted\r\n\r\n";
             user.imap(&[append, "SELECT INBOX", "EXPUNGE"]).map(drop)
@@ -265,7 +267,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "App passwords",
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| {
             let created: Value = user.cli("auth app-password add USER phone")?;
             user.file("app-password", created["password"].as_str().unwrap()).map(drop)
@@ -277,7 +279,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Quota, personal details and group memberships",
-        lost_by: CONTENTS_ONLY,
+        lost_by: NEW_ACCOUNT,
         create: |user| user.cli("user set USER quota_bytes=123456789 person.title=Cox").map(drop),
         exists: |user| {
             Ok(contains_all(user.cli("user show USER")?, &["123456789", "Cox"])

@@ -162,6 +162,9 @@ pub(super) fn print_report(session: &CliSession, restore: &ApiResponse<RestoreVi
         "{lead}: {added} added ({size} MB), {changed} changed, {removed} moved to recoverable \
          items, {same} unchanged."
     );
+    for note in &report.notes {
+        say!("- {}", sanitized(note));
+    }
     for problem in report.problems.iter().chain(&report.waiting).chain(&report.error) {
         say!("! {}", sanitized(problem));
     }

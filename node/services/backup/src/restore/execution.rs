@@ -3,17 +3,20 @@
 //! All items are restored to a mailbox before any are removed from it, so an interrupted job leaves
 //! extra items, never missing ones.
 
+mod settings;
 mod write;
 
 use std::time::Duration;
 
-use posthouse_store::ModSeq;
+use posthouse_store::{FolderId, ModSeq};
 
 use super::{
     PreviewLine, RestoreCounts, RestoreError, RestoreMode, RestoreReport, browse,
     compare::{ItemAction, LiveItem},
     jobs::{JobRecord, RestoreJob, RestoreProgress, RestoreStep},
     live::LiveMailbox,
+    saved_directory::SavedDirectory,
+    settings::SettingsScope,
     target::{self, FolderPair, RestoreTarget},
     worker::RestoreWorker,
 };
@@ -39,12 +42,14 @@ pub(super) struct JobExecution<'a> {
     /// Whether the job was started by another node, or by this node before a restart.
     is_resumed: bool,
     last_saved: Duration,
+    saved: Option<SavedDirectory>,
 }
 
 /// The mailbox that is being processed.
 struct MailboxContext<'a> {
     number: u32,
     repository: &'a Repository,
+    point: &'a RestorePoint,
     target: RestoreTarget<'a>,
     live: LiveMailbox<'a>,
     watermark: ModSeq,
@@ -75,10 +80,10 @@ impl<'a> JobExecution<'a> {
         let (is_preview, progress) =
             (!jobs.has(job.id, JobRecord::Started), jobs.get(job.id, JobRecord::RestoreProgress));
         let (is_resumed, last_saved) = (progress.is_some(), Duration::ZERO);
-        let progress = progress.unwrap_or_default();
+        let (progress, saved) = (progress.unwrap_or_default(), None);
         let preview = jobs.get(job.id, JobRecord::Preview).filter(|_| !is_preview);
         let mut execution =
-            Self { worker, job, is_preview, preview, progress, is_resumed, last_saved };
+            Self { worker, job, is_preview, preview, progress, is_resumed, last_saved, saved };
         execution.last_saved = execution.now();
         execution
     }
@@ -171,7 +176,7 @@ impl<'a> JobExecution<'a> {
         point: &RestorePoint,
     ) -> Result<RestoreReport, RestoreError> {
         if self.is_preview {
-            self.progress = RestoreProgress::default();
+            (self.progress, self.saved) = (RestoreProgress::default(), None);
             if !point.info.complete && self.job.order.way == RestoreMode::Replace {
                 self.report_problem(
                     "this restore point is incomplete: a mailbox that could not \
@@ -186,7 +191,7 @@ impl<'a> JobExecution<'a> {
             if number < self.progress.report.done {
                 continue;
             }
-            match self.restore_mailbox(repository, (number, saved), watermark).await {
+            match self.restore_mailbox(repository, point, (number, saved), watermark).await {
                 Err(RestoreError::Folder(reason) | RestoreError::Mailbox(reason)) => {
                     self.report_problem(&format!("{}: {reason}", browse::mailbox_label(saved)));
                 }
@@ -223,6 +228,7 @@ impl<'a> JobExecution<'a> {
     async fn restore_mailbox(
         &mut self,
         repository: &Repository,
+        point: &RestorePoint,
         (number, saved): (u32, &SavedMailbox),
         watermark: Option<ModSeq>,
     ) -> Result<(), RestoreError> {
@@ -241,7 +247,7 @@ impl<'a> JobExecution<'a> {
             None => None,
         };
         let live = LiveMailbox::new(&worker.restores.stores, target.mailbox);
-        let context = MailboxContext { number, repository, target, live, watermark };
+        let context = MailboxContext { number, repository, point, target, live, watermark };
         let before = self.progress.report.counts;
         if saved.fingerprint.is_none() {
             let owner = browse::mailbox_label(saved);
@@ -259,6 +265,13 @@ impl<'a> JobExecution<'a> {
                 }
                 self.finish_folder(&context, pair, before, restored)?;
             }
+        }
+        if context.target.owner.is_none() {
+            let text = "shares and settings are not restored to a separate folder or another user";
+            self.report_note(text.into());
+        } else if context.target.is_recreated() && job.order.folder.is_none() {
+            let label = &context.target.address;
+            self.restore_settings(&context, SettingsScope::Account, label).await?;
         }
         if context.target.removes_extra() {
             self.remove_extra_from_folders(&context, pairs).await?;
@@ -379,10 +392,12 @@ impl<'a> JobExecution<'a> {
                 RestoreCounts { folders: u64::from(id.is_none()), ..RestoreCounts::default() };
             // A resumed job repeats the folder creation even if the folder exists by now, because
             // the previous node may have crashed before subscribing to the folder.
-            if self.begin_step(first, counts).await?.folders > 0 && !self.is_preview {
+            let is_new = self.begin_step(first, counts).await?.folders > 0;
+            if is_new && !self.is_preview {
                 let made = write::create_folder(context, pair, self.job.order.way).await;
                 self.adjust_counts(made.map(|made| id = Some(made)), RestoreCounts::default())?;
             }
+            self.restore_shares(context, pair, id, is_new).await?;
         }
         let names = write::object_names(&diff.live);
         for (batch, range) in (1..).zip(batches(&diff.saved)) {
@@ -475,8 +490,7 @@ impl<'a> JobExecution<'a> {
             )
             .await?;
             if !self.is_preview {
-                let outcome =
-                    write::remove_items(context, posthouse_store::FolderId(folder), items).await;
+                let outcome = write::remove_items(context, FolderId(folder), items).await;
                 self.adjust_counts(outcome, RestoreCounts::default())?;
             }
         }

@@ -74,6 +74,9 @@ pub(super) enum JobRecord {
     Cancelled,
     /// One chunk of the watermarks: the highest modseq of each mailbox before the preview.
     Watermarks(u32),
+    /// Marks that the shares of a saved mailbox and folder have been restored. Folder 0 stands for
+    /// the settings of the account.
+    SettingsApplied(Uuid, u64),
 }
 
 impl JobRecord {
@@ -87,6 +90,9 @@ impl JobRecord {
             Self::End => 5,
             Self::Cancelled => 6,
             Self::Watermarks(chunk) => 100 + chunk,
+            Self::SettingsApplied(owner, folder) => {
+                return [&id.as_bytes()[..], owner.as_bytes(), &folder.to_be_bytes()].concat();
+            }
         };
         [id.as_bytes().as_slice(), &number.to_be_bytes()].concat()
     }
@@ -209,6 +215,19 @@ impl JobStore<'_> {
         value: &impl Serialize,
     ) -> Result<()> {
         self.propose(system_actor(), self.change(id, record, value, true)?).await
+    }
+
+    /// Applies `changes` together with a record, unless that record exists. A resumed job thus cannot
+    /// grant access again that the owner has revoked in the meantime.
+    pub(super) async fn apply_once(
+        &self,
+        id: Uuid,
+        record: JobRecord,
+        by: Actor,
+        mut changes: Vec<Change>,
+    ) -> Result<()> {
+        changes.insert(0, self.change(id, record, &true, true)?);
+        self.propose(by, Change::All(changes)).await
     }
 
     /// Writes a record together with an audit log entry. Only the job record can be overwritten.

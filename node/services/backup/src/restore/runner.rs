@@ -1,6 +1,6 @@
 //! Runs restore jobs on the leader of the domain group, a few at a time.
 
-use std::{collections::HashSet, time::Duration};
+use std::{collections::HashSet, path::PathBuf, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use posthouse_cluster::Backoff;
@@ -24,10 +24,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff =
     Backoff::Exponential { initial: POLL_INTERVAL, max: Duration::from_secs(16) };
 
-/// Runs restore jobs whenever this node is the leader, until the future is dropped.
-pub async fn run(restores: RestoreService, node: u64) {
+/// Runs restore jobs whenever this node is the leader, until the future is dropped. `scratch` is a
+/// private folder for temporary files, which is cleared here in case of an earlier crash.
+pub async fn run(restores: RestoreService, node: u64, scratch: PathBuf) {
+    let _ = crate::restore_test::remove_dir(&scratch).await;
     let mut updates = restores.directory.updates();
-    let worker = &RestoreWorker::new(restores, node);
+    let worker = &RestoreWorker::new(restores, node, scratch);
     let (jobs, clock) = (worker.restores.jobs(), &worker.restores.directory.environment().clock);
     let (mut busy, mut working) = (HashSet::new(), FuturesUnordered::new());
     loop {

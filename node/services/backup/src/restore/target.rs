@@ -1,9 +1,12 @@
 //! Resolves a restore request: selects the mailboxes and maps each saved folder to a live folder.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Directory};
+use posthouse_directory::{Account, AccountId, Directory};
 use posthouse_store::{FolderUse, ModSeq, PUBLIC_FOLDERS};
 use uuid::Uuid;
 
@@ -43,12 +46,28 @@ pub(super) fn mailboxes<'a>(
     browse::browsable_mailboxes(point).filter(is_selected).collect()
 }
 
+/// Returns whether `account` replaces the deleted owner of a saved mailbox, which means that it has
+/// the saved primary address. The domain may have been renamed.
+fn replaces_owner(directory: &Directory, account: &Account, saved: &SavedMailbox) -> bool {
+    let split = |address: &str| {
+        let (local, host) = address.rsplit_once('@')?;
+        Some((local.to_lowercase(), directory.domain_by_name(host)?.id))
+    };
+    let address = directory.address_of(account).and_then(|address| split(&address));
+    directory.account(AccountId(saved.id.0)).is_none()
+        && address.is_some()
+        && address == split(&saved.owner.address)
+}
+
 /// A saved mailbox and the mailbox that it is restored into.
 pub(super) struct RestoreTarget<'a> {
     request: &'a RestoreRequest,
     pub(super) saved: &'a SavedMailbox,
     pub(super) mailbox: Uuid,
     pub(super) address: String,
+    /// The original or recreated owner, to whom shares are restored. It is `None` in `Beside` mode
+    /// and for another user's mailbox.
+    pub(super) owner: Option<Arc<Account>>,
     /// The name used for the new folders in `Beside` mode.
     label: String,
     is_public: bool,
@@ -107,7 +126,12 @@ impl<'a> RestoreTarget<'a> {
             let plain = owner.chars().take_while(|c| *c != '@').filter(|c| *c != '/');
             label = format!("{label} {}", plain.take(50).collect::<String>());
         }
+        let owner = account.clone().filter(|account| {
+            request.way != RestoreMode::Beside
+                && (is_same_mailbox || replaces_owner(directory, account, saved))
+        });
         Ok(Self {
+            owner,
             request,
             saved,
             mailbox: id.0,
@@ -115,6 +139,11 @@ impl<'a> RestoreTarget<'a> {
             label: request.under.clone().unwrap_or(label),
             is_public: account.is_some_and(|account| account.is_public()),
         })
+    }
+
+    /// Returns whether the mailbox is restored to an account that replaces its deleted owner.
+    pub(super) fn is_recreated(&self) -> bool {
+        self.owner.is_some() && self.mailbox != self.saved.id.0
     }
 
     /// Describes what the request restores. Fails if the restore point does not contain it.

@@ -4,6 +4,7 @@
 mod faults;
 mod mail;
 mod objects;
+mod settings;
 
 use bytes::Bytes;
 use posthouse_cluster::{GroupId, Timestamp};
@@ -135,6 +136,7 @@ impl RestoreFixture {
     /// Runs a runner until the condition holds, then drops it in mid-operation.
     async fn run_until(&self, id: Uuid, condition: impl Fn(&RestoreView) -> bool) -> RestoreView {
         let mut updates = self.restores.directory.updates();
+        let scratch = tempfile::tempdir().unwrap();
         let watch = async {
             loop {
                 let view = self.restores.get(id).unwrap();
@@ -147,7 +149,7 @@ impl RestoreFixture {
         tokio::select! {
             biased;
             view = watch => view,
-            () = run(self.restores.clone(), 1) => unreachable!(),
+            () = run(self.restores.clone(), 1, scratch.path().join("scratch")) => unreachable!(),
         }
     }
 

@@ -122,6 +122,9 @@ pub struct RestoreReport {
     /// The number of further problems that did not fit into `problems`. They are written to the
     /// warning log.
     pub more_problems: u64,
+    /// The shares and settings that are restored, and those that are skipped, with the reason.
+    #[serde(default)]
+    pub notes: Vec<String>,
     /// Why the restore is currently stalled. It is retried automatically.
     pub waiting: Option<String>,
     /// Why the restore failed.

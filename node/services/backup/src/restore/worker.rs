@@ -1,5 +1,7 @@
 //! The state that the restore jobs on one node share.
 
+use std::path::PathBuf;
+
 use posthouse_jobs::Leadership;
 use tokio::sync::Mutex;
 use uuid::Uuid;
@@ -10,14 +12,16 @@ use super::{RestoreError, RestoreService, jobs::JobRecord};
 pub(super) struct RestoreWorker {
     pub(super) restores: RestoreService,
     node: u64,
+    /// The folder in which each job may create a temporary subfolder.
+    pub(super) scratch: PathBuf,
     /// Striped per-mailbox locks. Two concurrent jobs on one mailbox would each restore the missing
     /// items.
     mailbox_locks: [Mutex<()>; 64],
 }
 
 impl RestoreWorker {
-    pub(super) fn new(restores: RestoreService, node: u64) -> Self {
-        Self { restores, node, mailbox_locks: std::array::from_fn(|_| Mutex::new(())) }
+    pub(super) fn new(restores: RestoreService, node: u64, scratch: PathBuf) -> Self {
+        Self { restores, node, scratch, mailbox_locks: std::array::from_fn(|_| Mutex::new(())) }
     }
 
     pub(super) fn is_leader(&self) -> bool {

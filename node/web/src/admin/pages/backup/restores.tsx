@@ -109,6 +109,7 @@ function Outcome({ report, isPreview }: { report: Report; isPreview: boolean }) 
           ? t("{items} to restore ({size}), {changed} to revert, {removed} to move to recoverable items, {same} unchanged.", counts)
           : t("{items} restored ({size}), {changed} reverted, {removed} moved to recoverable items, {same} unchanged.", counts)}
       </Text>
+      {!!report.notes?.length && <List size="sm">{report.notes.map((note) => <List.Item key={note} className="wrap">{note}</List.Item>)}</List>}
       {report.error && <Alert color="red" variant="light" title={sentence(report.error)} />}
       {report.waiting && <Alert color="yellow" variant="light" title={t("The restore is waiting and will be retried automatically")}>{sentence(report.waiting)}</Alert>}
       {report.problems.length > 0 && (

@@ -1,0 +1,105 @@
+//! The steps of a restore that write shares and settings to the directory.
+
+use posthouse_directory::{AccountId, Change, Share};
+use posthouse_store::FolderId;
+
+use super::{JobExecution, MailboxContext, REPORT_SIZE_LIMITS, json_len};
+use crate::restore::{
+    RestoreError,
+    jobs::{self, JobRecord},
+    saved_directory::SavedDirectory,
+    settings::{SettingsPlanner, SettingsScope},
+    target::FolderPair,
+};
+
+impl JobExecution<'_> {
+    pub(super) fn report_note(&mut self, mut text: String) {
+        // A preview must leave room for its lines in the ephemeral directory entry.
+        let limit = if self.is_preview { 3_000 } else { REPORT_SIZE_LIMITS.0 };
+        let notes = &mut self.progress.report.notes;
+        if json_len(notes) + json_len(&text) > limit && !notes.contains(&text) {
+            tracing::warn!(target: "warning", restore = %self.job.id, note = text, "restore note");
+            text = "further shares and settings are listed in the warning log".into();
+        }
+        notes.extend((!notes.contains(&text)).then_some(text));
+    }
+
+    /// Restores the shares of a folder that the restore has created. For a folder that a recreated
+    /// account already has, such as INBOX, the missing shares are only reported.
+    pub(super) async fn restore_shares(
+        &mut self,
+        context: &MailboxContext<'_>,
+        pair: &FolderPair,
+        id: Option<FolderId>,
+        is_new: bool,
+    ) -> Result<(), RestoreError> {
+        let saved = pair.saved.as_ref().map(|folder| folder.saved.state.folder.id);
+        let scope = match (saved, id) {
+            (Some(saved), new) if is_new => SettingsScope::NewFolder { saved, new },
+            (Some(saved), Some(current)) if context.target.is_recreated() => {
+                SettingsScope::ExistingFolder { saved, current }
+            }
+            _ => return Ok(()),
+        };
+        let label = format!("{}, {}", context.target.address, pair.name);
+        self.restore_settings(context, scope, &label).await
+    }
+
+    /// Restores the shares or settings of `scope` once per job. `label` names the scope in the
+    /// report.
+    pub(super) async fn restore_settings(
+        &mut self,
+        context: &MailboxContext<'_>,
+        scope: SettingsScope,
+        label: &str,
+    ) -> Result<(), RestoreError> {
+        let (worker, job, saved_owner) = (self.worker, self.job, context.target.saved.id.0);
+        let (directory, jobs) = (&worker.restores.directory, worker.restores.jobs());
+        let folder = match scope {
+            SettingsScope::NewFolder { saved, .. }
+            | SettingsScope::ExistingFolder { saved, .. } => saved.0,
+            SettingsScope::Account => Share::ALL,
+        };
+        let record = JobRecord::SettingsApplied(saved_owner, folder);
+        let Some(owner) = context.target.owner.as_deref().filter(|_| !jobs.has(job.id, record))
+        else {
+            return Ok(());
+        };
+        let saved = self.saved_directory(context).await?;
+        let saved_owner = AccountId(saved_owner);
+        let mut plan = SettingsPlanner { directory, saved, saved_owner, owner }.plan(scope);
+        for text in plan.restored.iter().chain(&plan.skipped) {
+            self.report_note(format!("{label}: {text}"));
+        }
+        if self.is_preview || plan.changes.is_empty() {
+            return Ok(());
+        }
+        // The notes are saved first, because a resumed job skips a scope that has been applied.
+        worker.check_active(job.id)?;
+        self.save_progress().await?;
+        let audit = plan.restored.iter().map(|text| Change::Audit(format!("{label}: {text}")));
+        plan.changes.extend(audit);
+        let by = jobs.get(job.id, JobRecord::Started).unwrap_or_else(jobs::system_actor);
+        Ok(jobs.apply_once(job.id, record, by, plan.changes).await?)
+    }
+
+    /// Loads the saved directory on first use. If it is damaged, the problem is reported and the
+    /// restore continues with the contents only.
+    async fn saved_directory(
+        &mut self,
+        context: &MailboxContext<'_>,
+    ) -> Result<&SavedDirectory, RestoreError> {
+        if self.saved.is_none() {
+            let scratch = self.worker.scratch.join(self.job.id.to_string());
+            let mailbox = self.job.order.mailbox;
+            let loaded = SavedDirectory::load(context.repository, context.point, mailbox, &scratch);
+            match loaded.await.map_err(RestoreError::from) {
+                Err(RestoreError::Folder(reason)) => {
+                    self.report_problem(&format!("shares and settings cannot be read: {reason}"));
+                }
+                other => self.saved = Some(other?),
+            }
+        }
+        Ok(self.saved.get_or_insert_default())
+    }
+}
