@@ -3,7 +3,13 @@
 Usage: migration_acl_scenario.py DATA PASSWORD. The node in DATA has the users anna, bob and chen with this password.
 """
 
-import imaplib, json, os, re, subprocess, sys, tempfile
+import imaplib
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 from moving import MASTER, MASTER_PASSWORD, TLS, Dovecot, write
@@ -44,7 +50,7 @@ plugin {
 
 def cli(*args, stdin=""):
     command = [os.environ["POSTHOUSE_BINARY"], *args, "--data", DATA, "--json"]
-    result = subprocess.run(command, input=stdin, capture_output=True, text=True)
+    result = subprocess.run(command, check=False, input=stdin, capture_output=True, text=True)
     assert result.returncode == 0, result
     return json.loads(result.stdout)
 
