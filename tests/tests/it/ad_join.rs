@@ -198,6 +198,17 @@ fn verdicts(findings: &Value) -> Vec<(String, String)> {
     all.map(|finding| (word(finding, "check"), word(finding, "verdict"))).collect()
 }
 
+/// Checks that the doctor's only complaint is about the directory's bob, whose name belongs to a
+/// local user of the test node.
+fn check_only_bob_is_reported(node: &TestNode) -> Result<()> {
+    let findings = doctor(node)?;
+    let mut others = verdicts(&findings);
+    others.retain(|(_, verdict)| verdict != "ok");
+    ensure!(others == [("conflicts".to_owned(), "warning".to_owned())], "{findings:#}");
+    ensure!(findings.to_string().contains("bob is disabled as bob~"), "{findings:#}");
+    Ok(())
+}
+
 #[test]
 fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
     lab::run(|lab| async move {
@@ -224,8 +235,7 @@ fn node_joins_domain_and_rotates_key_without_rejecting_tickets() {
         for service in ["sieve", "imap"] {
             managesieve_login(&node, service, &before).with_context(|| node.log())?;
         }
-        let findings = doctor(&node)?;
-        ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
+        check_only_bob_is_reported(&node)?;
         // An existing account with that name is not taken over by accident.
         let output_text = output_to_string(&join(&node, &lab, administrator(&lab), &[])?);
         ensure!(
@@ -467,8 +477,7 @@ fn answers_file_joins_node_to_domain() {
             .output()
             .await?;
         ensure!(outlook.status.success(), "{}", output_to_string(&outlook));
-        let findings = doctor(&node)?;
-        ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
+        check_only_bob_is_reported(&node)?;
         check_change_notifications(&lab, &node).await?;
         check_unusual_login_names(&lab, &node).await?;
         check_recreated_user(&lab, &node).await
