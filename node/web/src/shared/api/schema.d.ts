@@ -9772,6 +9772,8 @@ export interface components {
              *     warning log.
              */
             more_problems: number;
+            /** @description The shares and settings that are restored, and those that are skipped, with the reason. */
+            notes?: string[];
             /** @description What cannot be restored, and why. */
             problems: string[];
             /** @description Why the restore is currently stalled. It is retried automatically. */
