@@ -30,7 +30,8 @@
 /// 13. Administration restricted to networks.
 /// 14. Deletions that name the folders to which their actor has just copied messages.
 /// 15. Scheduled messages in backups, and domains that are exempt from DANE.
-pub const LEVEL: u32 = 15;
+/// 16. The client host name, floating addresses, trusted proxies and alert channels.
+pub const LEVEL: u32 = 16;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -128,6 +128,12 @@ document_spaces! {
     Migration: "move from elsewhere", "migration", 12, Nothing;
     /// Users whose mail is still routed to the other server of a split domain. Key: account.
     NotSwitched: "way of mail to the old server", "pre-cutover mail route", 12, Account;
+    /// The floating IP addresses of a site. Key: site name.
+    FloatingAddress: "floating address", "floating address", 16, Nothing;
+    /// Destinations of alerts and heartbeats. Key: channel id.
+    AlertChannel: "alert channel", "alert channel", 16, Nothing;
+    /// Silences, which suppress matching alerts for a limited time. Key: silence id.
+    AlertSilence: "alert silence", "alert silence", 16, Nothing;
 }
 
 impl DocumentSpace {
