@@ -163,8 +163,9 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
 
   await comeIn();
   await context.clearCookies();
-  // A background request may open the dialog first, and its overlay then covers the row.
-  await chen.row(/Private/).dispatchEvent("click");
+  // The first messages are preloaded, so only another folder is certain to need the server. A background request may open the dialog
+  // first, and its overlay then covers the link.
+  await page.getByRole("link", { name: "Sent" }).dispatchEvent("click");
   await page.getByRole("dialog", { name: "Sign in again" }).waitFor();
   await isClosed();
 
