@@ -5,6 +5,7 @@ pub mod auth_fixture;
 pub mod checker;
 pub mod clients;
 pub mod cluster;
+pub mod daemon;
 pub mod dav;
 pub mod debian;
 pub mod directory_checks;

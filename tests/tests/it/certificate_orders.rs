@@ -5,7 +5,7 @@ use std::{
     fs,
     net::{SocketAddr, TcpListener, TcpStream},
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::Duration,
 };
 
@@ -13,20 +13,11 @@ use anyhow::{Context, Result, ensure};
 use posthouse_auth::CertificateInfo;
 use posthouse_tests::{
     cluster::{TestCluster, wait},
+    daemon::Daemon,
     wire::free_dns_address,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(90);
-
-/// A process that is killed when the test ends.
-struct Daemon(Child);
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 fn run(program: &str, args: &[&str]) -> Result<String> {
     let output = Command::new(program).args(args).stdin(Stdio::null()).output()?;

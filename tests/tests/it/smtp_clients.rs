@@ -8,27 +8,18 @@ use std::{
     net::{SocketAddr, TcpListener, TcpStream},
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Command, Output, Stdio},
     sync::mpsc,
     time::{Duration, Instant},
 };
 
 use posthouse_tests::{
+    daemon::Daemon,
     node::{NodeOptions, PASSWORD, TestNode},
     wire::free_dns_address,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-
-/// A process that is killed when the test ends.
-struct Daemon(Child);
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 fn spawn(command: &mut Command) -> Daemon {
     Daemon(
