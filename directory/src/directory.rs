@@ -1,6 +1,7 @@
 //! [`Directory`], the handle through which other crates read and change the directory.
 
 mod bayes;
+mod client_names;
 mod networks;
 mod sharing;
 

@@ -108,6 +108,17 @@ pub enum SettingType {
         /// The maximum length in bytes.
         max: usize,
     },
+    /// One host name, or empty; see [`parse_host`].
+    Host {
+        /// The maximum length in bytes.
+        max: usize,
+    },
+    /// An HTTPS origin such as `https://mail.example.com:8443`, or empty; see
+    /// [`parse_https_origin`].
+    HttpsOrigin {
+        /// The maximum length in bytes.
+        max: usize,
+    },
     /// A comma-separated list of host names; see [`parse_hosts`].
     Hosts {
         /// The maximum length in bytes.
@@ -130,6 +141,32 @@ pub enum SettingType {
         /// The maximum length in bytes.
         max: usize,
     },
+}
+
+/// Parses one host name and converts it to lower-case ASCII. An IP address is rejected, because
+/// neither an SRV record nor a Kerberos service principal can refer to it.
+pub fn parse_host(text: &str) -> Result<String, String> {
+    crate::name::domain(text)
+        .filter(|name| name.parse::<IpAddr>().is_err())
+        .ok_or_else(|| format!("{text:?} is not a host name such as mail.example.com"))
+}
+
+/// Parses an HTTPS origin (RFC 6454) into its host name and port. A trailing slash is accepted, but
+/// a path, a query and user information are not.
+pub fn parse_https_origin(text: &str) -> Result<(String, u16), String> {
+    let parse = || {
+        let (scheme, rest) = text.trim().split_once("://")?;
+        let authority = rest.strip_suffix('/').unwrap_or(rest);
+        let (host, port) = authority.split_once(':').unwrap_or((authority, "443"));
+        let port = port.parse().ok().filter(|port| *port != 0)?;
+        scheme.eq_ignore_ascii_case("https").then_some((parse_host(host).ok()?, port))
+    };
+    parse().ok_or_else(|| format!("{text:?} is not of the form https://mail.example.com[:port]"))
+}
+
+/// Formats an HTTPS origin, omitting the default port.
+pub(crate) fn https_origin(host: &str, port: u16) -> String {
+    if port == 443 { format!("https://{host}") } else { format!("https://{host}:{port}") }
 }
 
 /// Parses a comma-separated list of host names and converts them to lower case. The error
@@ -241,6 +278,8 @@ pub fn settings_markdown() -> String {
             SettingType::Integer { min, max } => format!("{min} to {max}"),
             SettingType::Text { max } => format!("text, {max} bytes"),
             SettingType::Choice { of } => format_choices(of, "`"),
+            SettingType::Host { .. } => "host name".to_owned(),
+            SettingType::HttpsOrigin { .. } => "`https://host[:port]`".to_owned(),
             SettingType::Hosts { max } => format!("host names, {max} bytes"),
             SettingType::DomainAddresses { max } => format!("`address=domain`, {max} bytes"),
             SettingType::Networks { max } => format!("networks, {max} bytes"),
@@ -290,6 +329,8 @@ impl SettingSpec {
                 .map(|text| serde_json::Value::String(text).to_string())
                 .ok_or_else(|| error(format!("one of {}", format_choices(of, "\"")))),
             SettingType::Text { max }
+            | SettingType::Host { max }
+            | SettingType::HttpsOrigin { max }
             | SettingType::Hosts { max }
             | SettingType::DomainAddresses { max }
             | SettingType::Networks { max } => {
@@ -298,6 +339,14 @@ impl SettingSpec {
                     .filter(|text| text.len() <= max)
                     .ok_or_else(|| error(format!("a quoted string of at most {max} bytes")))?;
                 match self.kind {
+                    SettingType::Host { .. } if !text.is_empty() => {
+                        parse_host(&text)
+                            .map_err(|what| error(format!("one host name; {what}")))?;
+                    }
+                    SettingType::HttpsOrigin { .. } if !text.is_empty() => {
+                        parse_https_origin(&text)
+                            .map_err(|what| error(format!("an HTTPS origin; {what}")))?;
+                    }
                     SettingType::Hosts { .. } => {
                         parse_hosts(&text)
                             .map_err(|what| error(format!("a list of host names; {what}")))?;
@@ -472,6 +521,18 @@ settings! {
     NTLM_LOCAL_HASHES = "auth.ntlm.local_hashes", SettingType::Bool, "false", since 5;
     /// Maximum clock skew of the timestamp in an NTLM response, in seconds.
     NTLM_MAX_SKEW = "auth.ntlm.max_skew_seconds", integer(30, 604_800), "1800", since 5;
+    /// Host name by which clients reach the cluster, such as `mail.example.com`. It is used in
+    /// autoconfig, Autodiscover, profiles, suggested DNS records, certificates and Kerberos service
+    /// principals. If empty, each node gives clients its own host name.
+    CLIENT_HOST_NAME = "clients.host_name", SettingType::Host { max: 253 }, "\"\"", since 16;
+    /// Position of Kerberos (GSSAPI) in autoconfig if the nodes have Kerberos keys: `first`, `last`
+    /// (after the password) or `off`. Thunderbird uses the first method, so choose `last` or `off`
+    /// if most computers are outside the domain.
+    AUTOCONFIG_KERBEROS = "clients.autoconfig_kerberos", SettingType::Choice { of: &["first", "last", "off"] }, "\"first\"", since 16;
+    /// Public URL of webmail, CalDAV and CardDAV, such as `https://mail.example.com`. It is used in
+    /// links and in client configuration. If empty, it is derived from `clients.host_name` and the
+    /// HTTPS port.
+    PUBLIC_URL = "http.public_url", SettingType::HttpsOrigin { max: 300 }, "\"\"", since 16;
     /// Additional host names by which clients reach the nodes, such as a name that resolves to all
     /// of them. They are included as subject alternative names in the certificates that the nodes
     /// generate.

@@ -152,6 +152,8 @@ fn settings() {
             SettingType::Bool => "boolean",
             SettingType::Integer { .. } => "integer",
             SettingType::Text { .. } => "text",
+            SettingType::Host { .. } => "host",
+            SettingType::HttpsOrigin { .. } => "https origin",
             SettingType::Hosts { .. } => "hosts",
             SettingType::DomainAddresses { .. } => "domain addresses",
             SettingType::Networks { .. } => "networks",

@@ -14,7 +14,8 @@ pub struct SettingView {
     pub alias: Option<String>,
     /// A description, including the unit.
     pub description: String,
-    /// `bool`, `integer`, `text`, `choice`, `hosts`, `domain_addresses` or `networks`.
+    /// `bool`, `integer`, `text`, `choice`, `host`, `hosts`, `https_origin`, `domain_addresses` or
+    /// `networks`.
     pub kind: String,
     /// The allowed values of a choice; empty for other kinds.
     pub choices: Vec<String>,

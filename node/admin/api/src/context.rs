@@ -1,6 +1,7 @@
 //! The interfaces through which the admin API uses the rest of the node.
 
 mod backups;
+mod client_names;
 mod cluster;
 mod mail;
 mod updates;

@@ -19,6 +19,8 @@ fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
         SettingType::Bool => ("bool", None, None),
         SettingType::Integer { min, max } => ("integer", Some(min), Some(max)),
         SettingType::Text { max } => ("text", None, Some(max as u64)),
+        SettingType::Host { max } => ("host", None, Some(max as u64)),
+        SettingType::HttpsOrigin { max } => ("https_origin", None, Some(max as u64)),
         SettingType::Choice { .. } => ("choice", None, None),
         SettingType::Hosts { max } => ("hosts", None, Some(max as u64)),
         SettingType::DomainAddresses { max } => ("domain_addresses", None, Some(max as u64)),

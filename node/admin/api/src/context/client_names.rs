@@ -1,0 +1,19 @@
+//! The host name and the URL that this node gives to clients.
+
+use std::net::SocketAddr;
+
+use super::HttpContext;
+
+impl HttpContext {
+    /// Returns the origin for links and URLs. See [`posthouse_directory::Directory::public_url`].
+    pub fn public_url(&self) -> String {
+        self.directory.public_url(&self.host, self.https_port())
+    }
+
+    /// Returns the port of the HTTPS listener, or 443 if the node has none.
+    pub(crate) fn https_port(&self) -> u16 {
+        let https = (self.services)().into_iter().find(|service| service.name == "https");
+        let address = https.and_then(|https| https.addresses.first()?.parse::<SocketAddr>().ok());
+        address.map_or(443, |address| address.port())
+    }
+}
