@@ -16,6 +16,7 @@ mod maintenance;
 mod realm;
 mod rotate;
 mod service_account;
+mod service_keys;
 mod trust;
 
 use std::{collections::HashMap, sync::Arc};
@@ -85,13 +86,14 @@ impl Membership {
         self.machine_accounts().into_iter().find(|member| member.source == source)
     }
 
-    /// Returns the host names that clients use: first those configured by an administrator, then
-    /// those of the nodes.
+    /// Returns the host names that clients use: the client host name, then `names`, then those of
+    /// the nodes. A join makes the first one the account's `dNSHostName`.
     pub fn hosts(&self, names: &[String]) -> Vec<String> {
         let nodes = self.directory.nodes();
         let nodes = nodes.iter().filter(|node| node.is_member()).map(|node| node.host.as_str());
         let mut hosts: Vec<String> = Vec::new();
-        for host in names.iter().map(String::as_str).chain(nodes) {
+        let client_host = self.directory.client_host_name();
+        for host in client_host.iter().chain(names).map(String::as_str).chain(nodes) {
             let host = host.trim().trim_end_matches('.').to_lowercase();
             if !host.is_empty() && !hosts.contains(&host) {
                 hosts.push(host);

@@ -164,11 +164,6 @@ pub fn parse_https_origin(text: &str) -> Result<(String, u16), String> {
     parse().ok_or_else(|| format!("{text:?} is not of the form https://mail.example.com[:port]"))
 }
 
-/// Formats an HTTPS origin, omitting the default port.
-pub(crate) fn https_origin(host: &str, port: u16) -> String {
-    if port == 443 { format!("https://{host}") } else { format!("https://{host}:{port}") }
-}
-
 /// Parses a comma-separated list of host names and converts them to lower case. The error
 /// identifies the invalid entry.
 pub fn parse_hosts(list: &str) -> Result<Vec<String>, String> {
@@ -695,6 +690,31 @@ mod tests {
             ["mail.example.com", "mx.example.com"]
         );
         assert!(parse_hosts("mail.example.com, two words").is_err());
+    }
+
+    #[test]
+    fn client_host_name_and_public_url_are_validated() {
+        for (name, value, valid) in [
+            (key::CLIENT_HOST_NAME, "", true),
+            (key::CLIENT_HOST_NAME, "Mail.Bücher.example", true),
+            (key::CLIENT_HOST_NAME, "a.example, b.example", false),
+            (key::CLIENT_HOST_NAME, "*.example.com", false),
+            (key::CLIENT_HOST_NAME, "mail.example.com:993", false),
+            (key::CLIENT_HOST_NAME, "192.0.2.7", false),
+            (key::PUBLIC_URL, "", true),
+            (key::PUBLIC_URL, "HTTPS://mail.example.com:8443/", true),
+            (key::PUBLIC_URL, "mail.example.com", false),
+            (key::PUBLIC_URL, "http://mail.example.com", false),
+            (key::PUBLIC_URL, "https://mail.example.com/mail", false),
+            (key::PUBLIC_URL, "https://mail.example.com?a", false),
+            (key::PUBLIC_URL, "https://anna@mail.example.com", false),
+            (key::PUBLIC_URL, "https://mail.example.com:0", false),
+            (key::PUBLIC_URL, "https://mail.example.com:65536", false),
+        ] {
+            let json = serde_json::Value::String(value.to_owned()).to_string();
+            assert_eq!(spec(name).unwrap().validate(&json).is_ok(), valid, "{name}: {value}");
+        }
+        assert_eq!(parse_host("Mail.Bücher.example").unwrap(), "mail.xn--bcher-kva.example");
     }
 
     #[test]

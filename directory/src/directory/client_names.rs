@@ -3,7 +3,7 @@
 //! Both come from settings and never from the `Host` header of a request, which the client chooses.
 
 use super::Directory;
-use crate::{key, parse_host, parse_https_origin, settings::https_origin};
+use crate::{key, parse_host, parse_hosts, parse_https_origin, settings};
 
 impl Directory {
     /// Returns the client host name in lower-case ASCII, or `None` if it is not set.
@@ -23,10 +23,29 @@ impl Directory {
     /// This is `http.public_url` if it is set, and otherwise the client host name with
     /// `https_port`. If neither setting is set, it is `node_host` with the default port.
     pub fn public_url(&self, node_host: &str, https_port: u16) -> String {
-        match (parse_https_origin(&self.text(key::PUBLIC_URL)), self.client_host_name()) {
-            (Ok((host, port)), _) => https_origin(&host, port),
-            (Err(_), Some(host)) => https_origin(&host, https_port),
-            (Err(_), None) => format!("https://{node_host}"),
-        }
+        let (host, port) =
+            self.public_origin(https_port).unwrap_or_else(|| (node_host.to_owned(), 443));
+        if port == 443 { format!("https://{host}") } else { format!("https://{host}:{port}") }
+    }
+
+    /// Returns the host name and port of [`Directory::public_url`], or `None` if neither setting is
+    /// set.
+    pub fn public_origin(&self, https_port: u16) -> Option<(String, u16)> {
+        let configured = parse_https_origin(&self.text(key::PUBLIC_URL)).ok();
+        configured.or_else(|| Some((self.client_host_name()?, https_port)))
+    }
+
+    /// Returns the names that a certificate must cover besides the nodes' host names: the client
+    /// host name, followed by `tls.names`.
+    pub fn shared_certificate_names(&self) -> Vec<String> {
+        let client_host = self.client_host_name();
+        let mut listed = parse_hosts(&self.text(key::TLS_NAMES)).unwrap_or_default();
+        listed.retain(|name| Some(name) != client_host.as_ref());
+        client_host.into_iter().chain(listed).collect()
+    }
+
+    /// Returns whether all nodes run a release that has the `clients.*` settings.
+    pub fn supports_client_settings(&self) -> bool {
+        settings::spec(key::CLIENT_HOST_NAME).is_some_and(|spec| self.supports_level(spec.level))
     }
 }

@@ -55,11 +55,12 @@ use posthouse_http::{WebUi, autodiscover_router, kdc_proxy_router, mta_sts_route
 pub fn router(context: Arc<HttpContext>, ui: &'static WebUi) -> Router {
     let mail = context.mail.clone();
     let lookup_mx = move |domain| mail.mx_hosts(domain);
+    let node = context.clone();
     web_ui::with_common_layers(
         api::router(context.clone())
             .merge(health::router(context.clone()))
             .merge(mta_sts_router(context.directory.clone(), context.host.clone(), lookup_mx))
-            .merge(autodiscover_router(&context.host))
+            .merge(autodiscover_router(move || node.client_settings()))
             .merge(kdc_proxy_router(context.directory.clone(), context.env.clone())),
         ui,
         Some(context),

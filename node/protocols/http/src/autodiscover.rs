@@ -3,17 +3,23 @@
 //! does not reveal which users exist. No password is required.
 
 mod autoconfig;
+mod settings;
+
+use std::sync::Arc;
 
 use axum::{
-    Router,
+    Json, Router,
     body::Bytes,
     extract::{DefaultBodyLimit, State},
-    http::header,
+    http::{StatusCode, Uri, header},
     response::{IntoResponse, Response},
     routing::{any, get},
 };
 use posthouse_mime::html::escape_html;
 use posthouse_net::xml::Element;
+use serde_json::json;
+
+pub use self::settings::ClientSettings;
 
 /// The IMAP port with implicit TLS.
 pub(crate) const IMAPS_PORT: u16 = 993;
@@ -24,10 +30,18 @@ const MAX_REQUEST_BYTES: usize = 16 << 10;
 const XML: [(header::HeaderName, &str); 1] =
     [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
 
+/// Returns the current settings. It is called for each request, so changes apply immediately.
+type SettingsSource = Arc<dyn Fn() -> ClientSettings + Send + Sync>;
+
 /// Builds the routes that mail clients use before they have a password. They are also served on
-/// port 80. `host` is this node's name as clients know it.
-pub fn autodiscover_router(host: &str) -> Router {
+/// port 80.
+pub fn autodiscover_router(
+    settings: impl Fn() -> ClientSettings + Send + Sync + 'static,
+) -> Router {
+    let settings: SettingsSource = Arc::new(settings);
     let mut router = Router::new()
+        .route("/autodiscover/autodiscover.json", get(autodiscover_v2))
+        .route("/autodiscover/autodiscover.json/v1.0/{address}", get(autodiscover_v2))
         .route("/mail/config-v1.1.xml", get(autoconfig::client_config))
         .route("/.well-known/autoconfig/mail/config-v1.1.xml", get(autoconfig::client_config));
     // Clients differ in how they capitalise the path.
@@ -39,7 +53,7 @@ pub fn autodiscover_router(host: &str) -> Router {
     ] {
         router = router.route(path, any(autodiscover));
     }
-    router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(escape_html(host))
+    router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(settings)
 }
 
 /// Returns the text of the first `EMailAddress` element, at any depth and in any namespace.
@@ -50,7 +64,20 @@ fn email_address(element: &Element) -> Option<String> {
     }
 }
 
-async fn autodiscover(State(host): State<String>, request_body: Bytes) -> Response {
+/// Handles Autodiscover V2, which returns the URL of one protocol. It cannot describe IMAP, so the
+/// only supported protocol is the XML form of Autodiscover.
+async fn autodiscover_v2(State(settings): State<SettingsSource>, uri: Uri) -> Response {
+    let mut parameters = uri.query().unwrap_or_default().split('&');
+    if parameters.any(|parameter| parameter.eq_ignore_ascii_case("Protocol=AutodiscoverV1")) {
+        let url = format!("{}/autodiscover/autodiscover.xml", settings().public_url);
+        return Json(json!({ "Protocol": "AutodiscoverV1", "Url": url })).into_response();
+    }
+    let message = "This server supports only the protocol AutodiscoverV1.";
+    let error = json!({ "ErrorCode": "InvalidProtocol", "ErrorMessage": message });
+    (StatusCode::BAD_REQUEST, Json(error)).into_response()
+}
+
+async fn autodiscover(State(settings): State<SettingsSource>, request_body: Bytes) -> Response {
     let request_body = String::from_utf8_lossy(&request_body);
     if request_body.contains("mobilesync") {
         // ActiveSync is not supported. A device that gets this error tries IMAP.
@@ -61,6 +88,9 @@ async fn autodiscover(State(host): State<String>, request_body: Bytes) -> Respon
     let address = Element::parse_lenient(&request_body).ok().as_ref().and_then(email_address);
     let address = address.filter(|address| !address.contains(['"', '>'])).unwrap_or_default();
     let address = escape_html(&address);
+    let host = escape_html(&settings().host);
+    // Autodiscover cannot name Kerberos for these protocols. `SPA` would make Outlook use NTLM and
+    // nothing else.
     let protocol = |kind: &str, port: u16| {
         format!(
             "<Protocol><Type>{kind}</Type><Server>{host}</Server><Port>{port}</Port><LoginName>{address}</LoginName>\
@@ -87,9 +117,15 @@ mod tests {
     use super::*;
 
     async fn send(method: &str, path: &str, body: &str) -> String {
+        let settings = || ClientSettings {
+            host: "mail.example.test".to_owned(),
+            public_url: "https://mail.example.test".to_owned(),
+            kerberos: Vec::new(),
+            prefers_kerberos: true,
+        };
         let request = Request::builder().method(method).uri(path);
         let request = request.body(Body::from(body.to_owned())).unwrap();
-        let response = autodiscover_router("mail.example.test").oneshot(request).await.unwrap();
+        let response = autodiscover_router(settings).oneshot(request).await.unwrap();
         let status = response.status();
         let body = response.into_body().collect().await.unwrap().to_bytes();
         format!("{status} {}", String::from_utf8(body.to_vec()).unwrap())
@@ -117,6 +153,17 @@ mod tests {
         let phone = "<AcceptableResponseSchema>http://x/mobilesync/y</AcceptableResponseSchema>";
         let text = send("POST", "/autodiscover/autodiscover.xml", phone).await;
         assert!(text.contains("601") && !text.contains("<Server>"), "{text}");
+    }
+
+    #[tokio::test]
+    async fn json_autodiscover_refers_only_to_the_xml_form() {
+        let path = "/autodiscover/autodiscover.json/v1.0/anna@example.test?Protocol=AutodiscoverV1";
+        let text = send("GET", path, "").await;
+        let url = r#""Url":"https://mail.example.test/autodiscover/autodiscover.xml""#;
+        assert!(text.starts_with("200") && text.contains(url), "{text}");
+        let path = "/autodiscover/autodiscover.json?Email=anna@example.test&Protocol=ActiveSync";
+        let text = send("GET", path, "").await;
+        assert!(text.starts_with("400") && text.contains("InvalidProtocol"), "{text}");
     }
 
     #[tokio::test]

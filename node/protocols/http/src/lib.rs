@@ -22,7 +22,7 @@ mod serve;
 mod ui_routing;
 
 pub use assets::{StaticFile, WebUi};
-pub use autodiscover::autodiscover_router;
+pub use autodiscover::{ClientSettings, autodiscover_router};
 pub use dav::with_dav;
 pub use kdc_proxy::kdc_proxy_router;
 pub use layers::{UPLOAD_READ_TIMEOUT, with_request_limits, with_response_layers};

@@ -7,14 +7,16 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-/// Builds a router that redirects every request to the same path over HTTPS at `host`. The
-/// request's own host name is never used, because the client controls it. `port` is omitted if it
-/// is 443.
-pub fn redirect_to_https(host: &str, port: u16) -> Router {
-    let base =
-        if port == 443 { format!("https://{host}") } else { format!("https://{host}:{port}") };
+/// Builds a router that redirects every request to the same path over HTTPS, at the host name and
+/// port that `target` returns. The request's own host name is never used, because the client
+/// controls it. The port is omitted if it is 443.
+pub fn redirect_to_https(
+    target: impl Fn() -> (String, u16) + Clone + Send + Sync + 'static,
+) -> Router {
     Router::new().fallback(move |request: Request| {
-        let base = base.clone();
+        let (host, port) = target();
+        let base =
+            if port == 443 { format!("https://{host}") } else { format!("https://{host}:{port}") };
         async move { redirect(&base, &request) }
     })
 }

@@ -46,6 +46,19 @@ pub(super) fn router(
     Ok(posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), auth, directory))
 }
 
+/// Builds the router of port 80: client autoconfiguration, and a redirect to HTTPS.
+pub(super) fn plain_router(node: &NodeResources<'_>, https_port: u16) -> axum::Router {
+    let NodeState { directory, auth, .. } = node.open.parts.clone();
+    let host = node.config.host.clone();
+    let redirect = posthouse_http::redirect_to_https({
+        let (directory, host) = (directory.clone(), host.clone());
+        move || directory.public_origin(https_port).unwrap_or_else(|| (host.clone(), https_port))
+    });
+    let settings =
+        move || posthouse_http::ClientSettings::load(&directory, &auth, &host, https_port);
+    posthouse_http::autodiscover_router(settings).merge(redirect)
+}
+
 fn calendar_service(node: &NodeResources<'_>, mta: Arc<Mta>) -> CalendarService {
     let NodeState { directory, stores, env, .. } = node.open.parts.clone();
     CalendarService {

@@ -24,9 +24,9 @@ pub(super) struct ProtocolServers {
     ldap: Arc<posthouse_ldap::LdapContext>,
     sieve: Arc<posthouse_managesieve::ManageSieveContext>,
     http: axum::Router,
+    plain_http: axum::Router,
     http_limiter: ConnectionLimiter,
     directory: Directory,
-    host: String,
     https_port: u16,
     tls: ServerTls,
 }
@@ -58,7 +58,7 @@ impl ProtocolServers {
             tls: tls.clone(),
             limiter: ConnectionLimiter::new(),
             env: env.clone(),
-            host: host.clone(),
+            host,
         });
         let ldap = posthouse_ldap::LdapContext::new(
             directory.clone(),
@@ -77,6 +77,7 @@ impl ProtocolServers {
         // may have chosen the port.
         let mut addresses = bound.iter().copied().chain(node.config.addresses());
         let https = addresses.find(|(port, _)| *port == Port::Https);
+        let https_port = https.map_or(443, |(_, address)| address.port());
         Ok(Self {
             smtp: Arc::new(smtp),
             imap,
@@ -84,10 +85,10 @@ impl ProtocolServers {
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
             http: http::router(node, components)?,
+            plain_http: http::plain_router(node, https_port),
             http_limiter: ConnectionLimiter::new(),
             directory,
-            host,
-            https_port: https.map_or(443, |(_, address)| address.port()),
+            https_port,
             tls,
         })
     }
@@ -124,8 +125,7 @@ impl ProtocolServers {
                 tasks.spawn(posthouse_ldap::serve(listener, mode, self.ldap.clone(), stop));
             }
             Port::Http => {
-                let router = posthouse_http::autodiscover_router(&self.host)
-                    .merge(posthouse_http::redirect_to_https(&self.host, self.https_port));
+                let router = self.plain_http.clone();
                 let server = posthouse_http::serve(listener, self.http_options(None), router, stop);
                 tasks.spawn_fallible(port.name(), server);
             }

@@ -2,12 +2,19 @@
 
 use std::net::SocketAddr;
 
+use posthouse_http::ClientSettings;
+
 use super::HttpContext;
 
 impl HttpContext {
     /// Returns the origin for links and URLs. See [`posthouse_directory::Directory::public_url`].
     pub fn public_url(&self) -> String {
         self.directory.public_url(&self.host, self.https_port())
+    }
+
+    /// Returns the settings that autoconfig and Autodiscover give to clients.
+    pub(crate) fn client_settings(&self) -> ClientSettings {
+        ClientSettings::load(&self.directory, &self.auth, &self.host, self.https_port())
     }
 
     /// Returns the port of the HTTPS listener, or 443 if the node has none.

@@ -5,8 +5,10 @@ use axum::{
     http::Uri,
     response::{IntoResponse, Response},
 };
+use posthouse_auth::Service;
+use posthouse_mime::html::escape_html;
 
-use super::{IMAPS_PORT, SUBMISSIONS_PORT, XML};
+use super::{ClientSettings, IMAPS_PORT, SUBMISSIONS_PORT, SettingsSource, XML};
 
 /// Returns the domain in `?emailaddress=`, or an empty string.
 fn domain(uri: &Uri) -> String {
@@ -17,27 +19,43 @@ fn domain(uri: &Uri) -> String {
     domain.filter(|domain| domain.chars().all(plain)).unwrap_or_default().to_lowercase()
 }
 
-pub(super) async fn client_config(State(host): State<String>, uri: Uri) -> Response {
+/// Returns the `authentication` elements of a service. Thunderbird uses the first method that it
+/// implements, and does not try the next one if that method fails.
+fn authentication(settings: &ClientSettings, service: Service) -> String {
+    let methods: &[&str] = match (settings.kerberos.contains(&service), settings.prefers_kerberos) {
+        (true, true) => &["GSSAPI", "password-cleartext"],
+        (true, false) => &["password-cleartext", "GSSAPI"],
+        (false, _) => &["password-cleartext"],
+    };
+    let element = |method: &&str| format!("      <authentication>{method}</authentication>\n");
+    methods.iter().map(element).collect()
+}
+
+pub(super) async fn client_config(State(settings): State<SettingsSource>, uri: Uri) -> Response {
+    let settings = settings();
+    let (host, public_url) = (escape_html(&settings.host), escape_html(&settings.public_url));
     let domain = domain(&uri);
     let domain = if domain.is_empty() { "%EMAILDOMAIN%".to_owned() } else { domain };
-    let server = |element: &str, kind: &str, port: u16, socket: &str| {
+    let server = |element: &str, kind: &str, service: Service, port: u16, socket: &str| {
+        let authentication = authentication(&settings, service);
         format!(
             "    <{element} type=\"{kind}\">\n      <hostname>{host}</hostname>\n      <port>{port}</port>\n      \
-             <socketType>{socket}</socketType>\n      <username>%EMAILADDRESS%</username>\n      \
-             <authentication>password-cleartext</authentication>\n    </{element}>\n"
+             <socketType>{socket}</socketType>\n      <username>%EMAILADDRESS%</username>\n\
+             {authentication}    </{element}>\n"
         )
     };
     let servers = [
-        server("incomingServer", "imap", IMAPS_PORT, "SSL"),
-        server("incomingServer", "pop3", 995, "SSL"),
-        server("outgoingServer", "smtp", SUBMISSIONS_PORT, "SSL"),
-        server("outgoingServer", "smtp", 587, "STARTTLS"),
+        server("incomingServer", "imap", Service::Imap, IMAPS_PORT, "SSL"),
+        server("incomingServer", "pop3", Service::Pop3, 995, "SSL"),
+        server("outgoingServer", "smtp", Service::Submission, SUBMISSIONS_PORT, "SSL"),
+        server("outgoingServer", "smtp", Service::Submission, 587, "STARTTLS"),
     ]
     .concat();
+    // Thunderbird ignores these elements and discovers CalDAV and CardDAV as in RFC 6764.
     let dav = |element: &str, kind: &str| {
         format!(
             "  <{element} type=\"{kind}\">\n    <username>%EMAILADDRESS%</username>\n    \
-             <authentication>http-basic</authentication>\n    <serverURL>https://{host}/dav/</serverURL>\n  </{element}>\n"
+             <authentication>http-basic</authentication>\n    <serverURL>{public_url}/dav/</serverURL>\n  </{element}>\n"
         )
     };
     let others = dav("addressBook", "carddav") + &dav("calendar", "caldav");

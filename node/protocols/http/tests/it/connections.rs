@@ -65,7 +65,7 @@ fn echo() -> Router {
 
 #[tokio::test]
 async fn redirect_ignores_the_host_header() {
-    let server = start(redirect_to_https("mail.example.test", 443), 10).await;
+    let server = start(redirect_to_https(|| ("mail.example.test".to_owned(), 443)), 10).await;
     let response = server
         .send(b"GET /users?x=1 HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n")
         .await;

@@ -1,0 +1,43 @@
+//! The settings that autoconfig and Autodiscover give to clients.
+
+use posthouse_auth::{Authenticator, Service, membership::Membership};
+use posthouse_directory::{Directory, key};
+
+/// The services for which autoconfig can name Kerberos.
+const MAIL_SERVICES: [Service; 3] = [Service::Imap, Service::Pop3, Service::Submission];
+
+/// The server settings for clients.
+#[derive(Clone, Debug)]
+pub struct ClientSettings {
+    /// The host name for IMAP, POP3 and SMTP.
+    pub host: String,
+    /// The origin of CalDAV, CardDAV and Autodiscover, without a trailing slash.
+    pub public_url: String,
+    /// The services for which Kerberos is offered.
+    pub kerberos: Vec<Service>,
+    /// Whether Kerberos is listed before the password.
+    pub prefers_kerberos: bool,
+}
+
+impl ClientSettings {
+    /// Reads the current settings of the node that is named `node_host`.
+    pub fn load(
+        directory: &Directory,
+        auth: &Authenticator,
+        node_host: &str,
+        https_port: u16,
+    ) -> Self {
+        let host = directory.host_for_clients(node_host);
+        let position = directory.text(key::AUTOCONFIG_KERBEROS);
+        // Kerberos is not offered before the cluster is at the level at which an administrator can
+        // turn it off.
+        let is_offered = position != "off" && directory.supports_client_settings();
+        let membership = Membership::new(auth.clone(), directory.clone());
+        let kerberos = MAIL_SERVICES
+            .into_iter()
+            .filter(|service| is_offered && membership.accepts_tickets_for(*service, &host))
+            .collect();
+        let public_url = directory.public_url(node_host, https_port);
+        Self { host, public_url, kerberos, prefers_kerberos: position == "first" }
+    }
+}
