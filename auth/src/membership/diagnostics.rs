@@ -131,7 +131,8 @@ impl Membership {
             // not a problem.
             return;
         }
-        let missing = missing_principals(&self.hosts(&[]), &local);
+        let client_host = self.directory.client_host_name();
+        let missing = missing_principals(client_host.as_deref(), &self.hosts(&[]), &local);
         if missing.is_empty() {
             let good = format!("the keytab has keys for all services in {realm}");
             match spec.kind {
@@ -226,7 +227,8 @@ impl Membership {
             findings.add("account", CheckStatus::Failed, detail.to_owned(), remedy);
             return;
         };
-        let wanted = join::service_principals(&machine.hosts, &services());
+        // The stored `machine.hosts` lacks a new name as long as another account holds its SPNs.
+        let wanted = join::service_principals(&self.hosts(&machine.names), &services());
         let target = JoinTarget::from_source(spec);
         let queried =
             join::read_account_state(&target, &machine.account, &password, &wanted, self.now())
@@ -266,9 +268,13 @@ impl Membership {
 }
 
 /// Returns the service principals that clients request and that are missing from `entries`. The
-/// nodes' own host names are checked too, unless the keytab names another host, in which case
-/// clients are assumed to connect to that host.
-fn missing_principals(nodes: &[String], entries: &[&KeytabEntry]) -> Vec<String> {
+/// client host name is always checked. Without one, the nodes' own host names are checked, unless
+/// the keytab names another host, in which case clients are assumed to connect to that host.
+fn missing_principals(
+    client_host: Option<&str>,
+    nodes: &[String],
+    entries: &[&KeytabEntry],
+) -> Vec<String> {
     let services =
         [Service::Imap, Service::Submission, Service::Pop3, Service::Ldap, Service::Http];
     let host_of = |entry: &&KeytabEntry| match entry.name.as_slice() {
@@ -279,7 +285,9 @@ fn missing_principals(nodes: &[String], entries: &[&KeytabEntry]) -> Vec<String>
         _ => None,
     };
     let mut hosts: Vec<String> = entries.iter().filter_map(host_of).collect();
-    if hosts.iter().all(|host| nodes.contains(host)) {
+    if let Some(client_host) = client_host {
+        hosts.push(client_host.to_owned());
+    } else if hosts.iter().all(|host| nodes.contains(host)) {
         hosts.extend_from_slice(nodes);
     }
     hosts.sort_unstable();
@@ -431,9 +439,14 @@ mod tests {
             (of("mail.test", &some), &["pop/mail.test"]),
         ] {
             let entries: Vec<&KeytabEntry> = entries.iter().collect();
-            assert_eq!(missing_principals(&nodes, &entries), missing);
+            assert_eq!(missing_principals(None, &nodes, &entries), missing);
         }
-        assert_eq!(missing_principals(&nodes, &[]).len(), 10);
+        assert_eq!(missing_principals(None, &nodes, &[]).len(), 10);
+        let entries = of("mail.test", &all);
+        let entries: Vec<&KeytabEntry> = entries.iter().collect();
+        assert!(missing_principals(Some("mail.test"), &nodes, &entries).is_empty());
+        let missing = missing_principals(Some("new.test"), &nodes, &entries);
+        assert_eq!(missing, all.map(|service| format!("{service}/new.test")));
     }
 
     #[test]

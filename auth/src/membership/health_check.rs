@@ -48,13 +48,16 @@ struct HealthCheckResult {
     failed: usize,
     #[serde(default)]
     warnings: usize,
+    /// The client host name at the time of the check.
+    #[serde(default)]
+    client_host: Option<String>,
 }
 
 impl HealthCheckResult {
     fn from_findings(findings: &[DoctorFinding], now: Timestamp) -> Self {
         let count = |verdict| findings.iter().filter(|finding| finding.verdict == verdict).count();
         let (failed, warnings) = (count(CheckStatus::Failed), count(CheckStatus::Warning));
-        Self { at: now.0, problems: problems(findings), failed, warnings }
+        Self { at: now.0, problems: problems(findings), failed, warnings, client_host: None }
     }
 
     fn is_stale(&self, now: Timestamp) -> bool {
@@ -70,10 +73,13 @@ impl Membership {
         self.last_result().map(|last| last.problems).unwrap_or_default()
     }
 
-    /// Returns whether another health check is due.
+    /// Returns whether another health check is due. A new client host name makes it due, so that
+    /// missing keys are reported before users set up their clients.
     pub fn is_health_check_due(&self) -> bool {
-        let is_due = || self.last_result().is_none_or(|last| last.is_stale(self.now()));
-        !self.directory.sources().is_empty() && is_due()
+        let is_outdated = |last: HealthCheckResult| {
+            last.is_stale(self.now()) || last.client_host != self.directory.client_host_name()
+        };
+        !self.directory.sources().is_empty() && self.last_result().is_none_or(is_outdated)
     }
 
     fn last_result(&self) -> Option<HealthCheckResult> {
@@ -92,7 +98,10 @@ impl Membership {
 
     /// Stores the findings for all nodes.
     pub(super) async fn store_findings(&self, findings: &[DoctorFinding]) {
-        let last = HealthCheckResult::from_findings(findings, self.now());
+        let last = HealthCheckResult {
+            client_host: self.directory.client_host_name(),
+            ..HealthCheckResult::from_findings(findings, self.now())
+        };
         let change = Change::PutEphemeral {
             space: SPACE.to_owned(),
             key: KEY.to_vec(),

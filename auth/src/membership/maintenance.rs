@@ -147,6 +147,10 @@ impl Membership {
             let lease = this.lease().await?;
             let set = this.set_names_locked(actor, source, &administrator, names).await;
             drop(lease);
+            if set.is_ok() {
+                // A new health check clears the finding about missing SPNs.
+                tokio::spawn(async move { this.doctor().await });
+            }
             set
         })
         .await
