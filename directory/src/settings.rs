@@ -538,8 +538,8 @@ settings! {
     ACME = "tls.acme.agreed", SettingType::Bool, "false", since 7;
     /// ACME directory URL of the CA. The default is Let's Encrypt.
     ACME_DIRECTORY = "tls.acme.directory", SettingType::Text { max: 512 }, "\"https://acme-v02.api.letsencrypt.org/directory\"", since 7;
-    /// Host names for which the certificate is ordered. If empty, `tls.names` and the host names of
-    /// all nodes are used, except those that public CAs do not certify.
+    /// Host names for which the certificate is ordered. If empty, `clients.host_name`, `tls.names`
+    /// and the host names of all nodes are used, except those that public CAs do not certify.
     ACME_NAMES = "tls.acme.names", SettingType::Hosts { max: 4096 }, "\"\"", since 7;
     /// Contact email address for the CA. If empty, none is given.
     ACME_CONTACT = "tls.acme.contact", SettingType::Text { max: 254 }, "\"\"", since 7;
@@ -638,6 +638,8 @@ settings! {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
     use super::*;
 
     #[test]
@@ -715,6 +717,21 @@ mod tests {
             assert_eq!(spec(name).unwrap().validate(&json).is_ok(), valid, "{name}: {value}");
         }
         assert_eq!(parse_host("Mail.Bücher.example").unwrap(), "mail.xn--bcher-kva.example");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(16), ..ProptestConfig::default() })]
+
+        #[test]
+        fn accepted_origin_has_no_markup_and_parses_to_itself(
+            text in "https://[a-cA-Cü]{1,4}[-.@<\"/ ]?[a-c]{0,4}(:[0-9]{0,5})?/?"
+        ) {
+            if let Ok((host, port)) = parse_https_origin(&text) {
+                prop_assert!(!host.contains(['@', '<', '"', '/', ' ']));
+                let printed = format!("https://{host}:{port}");
+                prop_assert_eq!(parse_https_origin(&printed), Ok((host, port)));
+            }
+        }
     }
 
     #[test]
