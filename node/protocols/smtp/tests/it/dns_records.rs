@@ -1,6 +1,10 @@
 //! Tests for comparing a domain's expected DNS records with the published ones.
 
-use hickory_resolver::proto::rr::rdata::tlsa::Selector;
+use hickory_resolver::proto::rr::{
+    Name, RData,
+    rdata::{SRV, tlsa::Selector},
+};
+use posthouse_directory::key;
 use posthouse_mta::RecordState::{self, Missing, Right, Wrong};
 
 use crate::support::{HOST, TestServer};
@@ -72,4 +76,38 @@ async fn records_are_reported_as_correct_missing_or_wrong() {
     assert_eq!(state_of(&states(&other).await, &format!("TLSA _25._tcp.{HOST}")), Right);
     let spf = records.iter().find(|one| one.value.starts_with("v=spf1")).unwrap();
     assert_eq!(spf.value, "v=spf1 mx a:elsewhere.test -all", "what is there stays");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn client_records_point_to_the_client_host_name_and_mx_records_to_the_nodes() {
+    let site = TestServer::new().await;
+    let publish = |service: &str, port, target: &str| {
+        let target = Name::from_ascii(format!("{target}.")).unwrap();
+        let record = RData::SRV(SRV::new(0, 1, port, target));
+        site.dns.add(&format!("{service}._tcp.example.test"), record);
+    };
+    publish("_imaps", 993, HOST);
+    publish("_submissions", 465, "post.example.test");
+    site.dns.host("autoconfig.example.test", "10.0.0.1");
+    let before = states(&site).await;
+    assert_eq!(state_of(&before, "SRV _imaps._tcp.example.test"), Right);
+    assert_eq!(state_of(&before, "CNAME autoconfig.example.test"), Right);
+
+    site.set(key::CLIENT_HOST_NAME, r#""post.example.test""#).await;
+    site.set(key::PUBLIC_URL, r#""https://web.example.test:8443""#).await;
+    assert_eq!(state_of(&states(&site).await, "A post.example.test"), Missing);
+    site.dns.host("post.example.test", "10.0.0.9");
+    let records = site.mta.dns_records(&site.directory.domains()[0]).await;
+    for (kind, name, value, state) in [
+        ("MX", "example.test", "10 mail.example.test", Missing),
+        ("A", "post.example.test", "", Right),
+        ("SRV", "_imaps._tcp.example.test", "0 1 993 post.example.test", Wrong),
+        ("SRV", "_submissions._tcp.example.test", "0 1 465 post.example.test", Right),
+        ("SRV", "_caldavs._tcp.example.test", "0 1 8443 web.example.test", Missing),
+        ("CNAME", "autoconfig.example.test", "post.example.test", Wrong),
+        ("CNAME", "mta-sts.example.test", "post.example.test", Missing),
+    ] {
+        let record = records.iter().find(|one| one.kind == kind && one.name == name).unwrap();
+        assert_eq!((record.value.as_str(), record.state), (value, state), "{name}");
+    }
 }

@@ -1,6 +1,7 @@
 //! Compares the DNS records that a domain needs for mail delivery and sender authentication with
 //! those that are published.
 
+mod clients;
 mod spf;
 
 use std::{collections::BTreeSet, net::IpAddr};
@@ -13,9 +14,6 @@ use posthouse_net::dns::{DnsLookup, Resolver, host_name};
 
 use super::{Mta, networks::is_internal};
 use crate::queue::dkim_secret_name;
-
-/// The TXT record that gives the CalDAV and CardDAV context path.
-const DAV_PATH_TXT: &str = "path=/dav/";
 
 /// The result of comparing a published record with the expected one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -187,13 +185,13 @@ impl<'a> DomainZone<'a> {
         records
     }
 
-    async fn mta_sts(&self, mode: &str) -> Vec<DnsRecord> {
+    async fn mta_sts(&self, mode: &str, policy_host: &str) -> Vec<DnsRecord> {
         // The policy lists the nodes, followed by the other MX hosts.
         let mx = mx_hosts(self.resolver, self.name).await;
         let others = mx.iter().flatten().filter(|host| !self.hosts.contains(host));
         let hosts: Vec<String> = self.hosts.iter().chain(others).cloned().collect();
         let id = mta_sts_id(mode, &hosts);
-        let (own, first) = (self.name, self.first_host());
+        let own = self.name;
         let sts = self.record(
             format!("_mta-sts.{own}"),
             "TXT",
@@ -212,53 +210,11 @@ impl<'a> DomainZone<'a> {
         let host = self.record(
             format!("mta-sts.{own}"),
             "CNAME",
-            first.to_owned(),
+            policy_host.to_owned(),
             false,
             "The host from which other servers fetch the MTA-STS policy. An A record also works.",
         );
         vec![sts, host.check(RecordType::A, |found| !found.is_empty()).await]
-    }
-
-    /// Checks the records by which clients find the server.
-    async fn autodiscovery(&self) -> Vec<DnsRecord> {
-        let mut records = Vec::new();
-        let (own, hosts, first) = (self.name, self.hosts, self.first_host());
-        let mail = "Lets mail clients find the server from the email address.";
-        let calendars =
-            "Lets calendar and contacts clients find the server from the email address.";
-        for (service, port, text) in [
-            ("_submissions", 465, mail),
-            ("_imaps", 993, mail),
-            ("_autodiscover", 443, mail),
-            ("_caldavs", 443, calendars),
-            ("_carddavs", 443, calendars),
-        ] {
-            let value = format!("0 1 {port} {first}");
-            let service = self.record(format!("{service}._tcp.{own}"), "SRV", value, false, text);
-            let is_ours = |found: &[String]| {
-                found.iter().any(|one| hosts.iter().any(|host| one.ends_with(host.as_str())))
-            };
-            records.push(service.check(RecordType::SRV, is_ours).await);
-        }
-        for service in ["_caldavs", "_carddavs"] {
-            let text = "The path of the CalDAV and CardDAV service on the server (RFC 6764).";
-            let path = self.record(
-                format!("{service}._tcp.{own}"),
-                "TXT",
-                DAV_PATH_TXT.to_owned(),
-                false,
-                text,
-            );
-            records.push(
-                path.check(RecordType::TXT, |found| found.iter().any(|one| one == DAV_PATH_TXT))
-                    .await,
-            );
-        }
-        let host = format!("autoconfig.{own}");
-        let text = "Thunderbird and related clients fetch their settings from this host.";
-        let autoconfig = self.record(host, "CNAME", first.to_owned(), false, text);
-        records.push(autoconfig.check(RecordType::A, |found| !found.is_empty()).await);
-        records
     }
 }
 
@@ -396,9 +352,10 @@ impl Mta {
         records.extend(zone.dmarc_and_tls_rpt().await);
         let mode = self.directory.text(key::MTA_STS);
         if mode != "none" {
-            records.extend(zone.mta_sts(&mode).await);
+            let policy_host = self.directory.host_for_clients(zone.first_host());
+            records.extend(zone.mta_sts(&mode, &policy_host).await);
         }
-        records.extend(zone.autodiscovery().await);
+        records.extend(zone.client_records(&self.directory).await);
         records
     }
 
