@@ -14,7 +14,7 @@ use posthouse_datadir::{
     tls::{CA, CA_KEY, NODE_CERT, NODE_CERT_RSA, SHARED, SHARED_SECOND},
     write_file,
 };
-use posthouse_directory::{Actor, key, parse_hosts};
+use posthouse_directory::Actor;
 use posthouse_provisioning::NodeState;
 
 /// Keeps the certificate files in sync with the directory.
@@ -63,7 +63,7 @@ impl CertificateSync {
                 false
             }
         };
-        let names = parse_hosts(&self.parts.directory.text(key::TLS_NAMES)).unwrap_or_default();
+        let names = self.parts.directory.shared_certificate_names();
         let renamed = names != self.names;
         self.names = names;
         changed || renamed

@@ -23,6 +23,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 const HOST: &str = "mail.example.test";
+const CLIENT_HOST: &str = "post.example.test";
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn node(options: NodeOptions) -> Result<TestNode> {
@@ -640,6 +641,43 @@ async fn gssapi_login_to_node(lab: &AdLab, cluster: &TestCluster, number: usize)
     authenticated.with_context(|| cluster.node(number).log())
 }
 
+/// Returns the authentication methods that autoconfig lists for IMAP, in order.
+fn autoconfig_methods(node: &TestNode) -> Result<Vec<String>> {
+    let config = node.get("/mail/config-v1.1.xml")?;
+    let (imap, _) = config.split_once("</incomingServer>").context("no IMAP server")?;
+    let elements = imap.split("<authentication>").skip(1);
+    Ok(elements.filter_map(|rest| Some(rest.split_once('<')?.0.to_owned())).collect())
+}
+
+/// Checks that `node` accepts tickets for the client host name and offers Kerberos as configured.
+async fn check_client_host_name(lab: &AdLab, node: &TestNode) -> Result<()> {
+    let (ccache, _) = ticket_for(lab, CLIENT_HOST, CLIENT_HOST).await?;
+    let mut client = Kerberos::new(&KerberosOptions {
+        ccache,
+        spnego: true,
+        service: format!("HTTP@{CLIENT_HOST}"),
+        binding: None,
+        sasl: None,
+    })?;
+    let token = STANDARD.encode(client.initial_response()?.context("no token")?);
+    let url = format!("https://{}/api/v1/session/negotiate", node.port("admin"));
+    let mut curl = Command::new("curl");
+    curl.args(["--silent", "--insecure", "--fail-with-body", "-H", "x-posthouse-request: 1"]);
+    let output =
+        curl.args(["-H", &format!("Authorization: Negotiate {token}"), &url]).output().await?;
+    ensure!(output.status.success(), "{}", output_to_string(&output));
+    for (position, expected) in [
+        ("first", &["GSSAPI", "password-cleartext"][..]),
+        ("last", &["password-cleartext", "GSSAPI"]),
+        ("off", &["password-cleartext"]),
+    ] {
+        node.json(["setting", "set", "clients.autoconfig_kerberos", position])?;
+        let methods = autoconfig_methods(node)?;
+        ensure!(methods == expected, "{position}: {methods:?}");
+    }
+    Ok(())
+}
+
 #[test]
 fn existing_and_new_nodes_share_one_machine_account() {
     lab::run(|lab| async move {
@@ -651,8 +689,9 @@ fn existing_and_new_nodes_share_one_machine_account() {
         for number in [1, 2] {
             gssapi_login_to_node(&lab, &cluster, number).await?;
         }
-        // A third node receives the keytab automatically, but registering its SPNs requires an
-        // administrator.
+        // The keytab follows a third node and a client host name automatically, but registering
+        // their SPNs requires an administrator.
+        cluster.node(1).json(["setting", "set", "clients.host_name", CLIENT_HOST])?;
         cluster.add("main")?;
         cluster.wait_until_healthy()?;
         add_nodes_to_hosts_file(&lab, &cluster)?;
@@ -665,6 +704,10 @@ fn existing_and_new_nodes_share_one_machine_account() {
         ensure!(list[0]["missing"].to_string().contains(&format!("imap/{third}")), "{list}");
         let findings = doctor(cluster.node(3))?;
         ensure!(findings.to_string().contains(&format!("setspn -S imap/{third}")), "{findings:#}");
+        let remedy = format!("setspn -S imap/{CLIENT_HOST}");
+        ensure!(findings.to_string().contains(&remedy), "{findings:#}");
+        let methods = autoconfig_methods(cluster.node(1))?;
+        ensure!(methods == ["password-cleartext"], "the SPN is not registered: {methods:?}");
         let file = password_file(cluster.node(3), "admin", &lab.admin_password)?;
         let set = cluster.node(3).json([
             "directory",
@@ -676,6 +719,7 @@ fn existing_and_new_nodes_share_one_machine_account() {
         ])?;
         ensure!(set["notes"] == json!([]), "{set}");
         gssapi_login_to_node(&lab, &cluster, 3).await?;
+        check_client_host_name(&lab, cluster.node(3)).await?;
         // All nodes accept a rotated key.
         cluster.node(1).json(["directory", "rotate-key"])?;
         for number in 1..=3 {

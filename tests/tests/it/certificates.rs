@@ -48,6 +48,38 @@ fn run_ok(cluster: &TestCluster, number: usize, args: &[&str]) -> Result<String>
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
+/// Sets the client host name with an invite on node 1, and checks that node 2 gives it to clients.
+fn check_client_host_name(cluster: &TestCluster, ca_path: &Path) -> Result<()> {
+    const NAME: &str = "post.example.test";
+    let node = cluster.node(2);
+    let has_finding = || anyhow::Ok(run_ok(cluster, 2, &["status"])?.contains("client host name"));
+    let over_http = |path: &str| {
+        let url = format!("http://{}{path}", node.port("http"));
+        let output = Command::new("curl").args(["--silent", "--include", &url]).output()?;
+        anyhow::Ok(String::from_utf8(output.stdout)?)
+    };
+    let config = over_http("/mail/config-v1.1.xml")?;
+    ensure!(config.contains(&format!("<hostname>{}<", TestCluster::host(2))), "{config}");
+    ensure!(has_finding()?, "the missing client host name is not reported");
+    let invite = run_ok(cluster, 1, &["cluster", "invite"])?;
+    ensure!(invite.contains("clients.host_name"), "the invite has no hint");
+
+    let invite = run_ok(cluster, 1, &["cluster", "invite", "--client-host-name", NAME])?;
+    ensure!(!invite.contains("clients.host_name"), "the invite still has the hint");
+    wait(TIMEOUT, || verify_all_nodes(cluster, ca_path, NAME))?;
+    let origin = format!("https://{NAME}:{}", node.port("https").port());
+    for (response, expected) in [
+        (over_http("/mail/config-v1.1.xml")?, format!("<hostname>{NAME}</hostname>")),
+        (over_http("/mail")?, format!("location: {origin}/mail")),
+        (node.get("/mail/config-v1.1.xml")?, format!("<serverURL>{origin}/dav/</serverURL>")),
+        (node.get("/autodiscover/autodiscover.xml")?, format!("<Server>{NAME}</Server>")),
+    ] {
+        ensure!(response.contains(&expected), "{expected}: {response}");
+    }
+    ensure!(!has_finding()?, "the finding remains");
+    Ok(())
+}
+
 #[test]
 fn all_nodes_verify_against_one_trust_anchor() -> Result<()> {
     let cluster = TestCluster::start(2)?;
@@ -57,6 +89,7 @@ fn all_nodes_verify_against_one_trust_anchor() -> Result<()> {
         &ca_path,
         wait(TIMEOUT, || run_ok(&cluster, 2, &["certificate", "authority"]))?,
     )?;
+    check_client_host_name(&cluster, &ca_path)?;
     run_ok(&cluster, 2, &["setting", "set", "tls.names", "mail.example.test"])?;
     wait(TIMEOUT, || verify_all_nodes(&cluster, &ca_path, "mail.example.test"))?;
 

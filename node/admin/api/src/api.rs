@@ -11,6 +11,7 @@ mod bootstrap;
 mod calendars;
 mod checklist;
 mod client_certificates;
+mod client_host_name;
 mod cluster;
 mod connections;
 mod contacts;

@@ -23,7 +23,7 @@ pub enum CertificateCommand {
 Example:
   posthouse certificate set fullchain.pem privkey.pem
 
-The certificate should cover every node and every name in the setting tls.names; a wildcard is accepted. Repeat the command after each renewal.
+The certificate should cover every node and every name in the settings clients.host_name and tls.names; a wildcard is accepted. Repeat the command after each renewal.
 
 To obtain and renew certificates automatically (ACME):
   posthouse setting set tls.acme.agreed true")]

@@ -24,6 +24,8 @@ Examples:
   posthouse cluster invite                            for any node, valid for cluster.invite_minutes
   posthouse cluster invite --host n2.example.test     only for a node with this host name
   posthouse cluster invite --minutes 1d               valid for one day
+  posthouse cluster invite --client-host-name mail.example.test
+                                                      also set the name by which clients reach the cluster
 Then, on the new node:
   posthouse join CODE --host n2.example.test --site berlin")]
     Invite {
@@ -33,6 +35,9 @@ Then, on the new node:
         /// Validity period in minutes, or with a unit such as 2h; up to seven days.
         #[arg(long, value_parser = units::parse_minutes)]
         minutes: Option<u32>,
+        /// Set the host name by which clients reach the cluster (the setting clients.host_name).
+        #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        client_host_name: Option<String>,
     },
     /// List invites and their state.
     Invites,
@@ -139,8 +144,8 @@ Example, with two nodes of which the first is lost:
 pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Result<()> {
     match command {
         ClusterCommand::Status => status(session).await,
-        ClusterCommand::Invite { host, minutes } => {
-            cluster_invites::create(session, host, minutes).await
+        ClusterCommand::Invite { host, minutes, client_host_name } => {
+            cluster_invites::create(session, host, minutes, client_host_name).await
         }
         ClusterCommand::Invites => cluster_invites::list(session).await,
         ClusterCommand::Admit { host, yes } => {

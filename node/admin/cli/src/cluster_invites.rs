@@ -1,10 +1,14 @@
 //! The invites with which new nodes join the cluster.
 
 use anyhow::{Result, bail, ensure};
-use posthouse_api_types::{AdmitInput, InviteInput, InviteView, NewInvite, WaitingNode};
+use posthouse_api_types::{
+    AdmitInput, InviteInput, InviteView, NewInvite, SettingInput, SettingView, WaitingNode,
+};
 use serde_json::json;
 
 use super::{CliSession, output::TableColumn, prompt::prompt_to_continue, time::format_utc};
+
+const CLIENT_HOST_NAME: &str = "clients.host_name";
 
 const INVITES: &[TableColumn<InviteView>] = &[
     ("ID", |invite| json!(invite.id)),
@@ -21,13 +25,29 @@ pub(super) async fn list(session: &CliSession) -> Result<()> {
     session.print_rows(&invites.json, &invites.body, None, INVITES)
 }
 
-pub(super) async fn create(session: &CliSession, host: String, minutes: Option<u32>) -> Result<()> {
+pub(super) async fn create(
+    session: &CliSession,
+    host: String,
+    minutes: Option<u32>,
+    client_host_name: Option<String>,
+) -> Result<()> {
+    // The name is set first, so that an invalid one does not leave an unused invite behind.
+    if let Some(name) = client_host_name {
+        let input = SettingInput { value: json!(name) };
+        session.put(&format!("settings/{CLIENT_HOST_NAME}"), &input).await?;
+    }
     let invite =
         session.post_as::<NewInvite>("cluster/invites", &InviteInput { host, minutes }).await?;
     if session.json {
         return session.print_object(&invite.json);
     }
     print_invite(&invite);
+    let settings = session.get_as::<Vec<SettingView>>("settings").await?.body;
+    if settings.iter().any(|setting| setting.name == CLIENT_HOST_NAME && setting.value == "") {
+        say!("");
+        say!("The cluster has no client host name, so each client depends on one node. To set it:");
+        say!("  posthouse setting set {CLIENT_HOST_NAME} NAME");
+    }
     Ok(())
 }
 

@@ -20,6 +20,8 @@ pub const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
 pub struct AppleProfile<'a> {
     /// The server's host name, as devices reach it.
     pub host: &'a str,
+    /// The host name of CalDAV and CardDAV.
+    pub dav_host: &'a str,
     /// The name of the organisation. If it is empty, the domain is shown instead.
     pub organization: &'a str,
     /// The organisation's domain.
@@ -88,6 +90,7 @@ impl AppleProfile<'_> {
             .data("PayloadContent", ca)
     }
 
+    /// Returns the mail account. Its payload has no value that selects Kerberos.
     fn mail(&self) -> Dict {
         self.payload("com.apple.mail.managed", "mail", "Mail", "Sets up mail.")
             .text("EmailAccountDescription", self.address)
@@ -110,7 +113,7 @@ impl AppleProfile<'_> {
     fn calendars(&self) -> Dict {
         self.payload("com.apple.caldav.account", "calendars", "Calendars", "Sets up calendars.")
             .text("CalDAVAccountDescription", self.address)
-            .text("CalDAVHostName", self.host)
+            .text("CalDAVHostName", self.dav_host)
             .number("CalDAVPort", self.ports.https)
             .text("CalDAVPrincipalURL", self.dav)
             .flag("CalDAVUseSSL", true)
@@ -120,7 +123,7 @@ impl AppleProfile<'_> {
     fn contacts(&self) -> Dict {
         self.payload("com.apple.carddav.account", "contacts", "Contacts", "Sets up contacts.")
             .text("CardDAVAccountDescription", self.address)
-            .text("CardDAVHostName", self.host)
+            .text("CardDAVHostName", self.dav_host)
             .number("CardDAVPort", self.ports.https)
             .text("CardDAVPrincipalURL", self.dav)
             .flag("CardDAVUseSSL", true)
@@ -185,6 +188,7 @@ mod tests {
 
     const PROFILE: AppleProfile<'_> = AppleProfile {
         host: "mail.example.test",
+        dav_host: "mail.example.test",
         organization: "Müller & <Söhne> \"GmbH\"",
         domain: "example.test",
         name: "Änne \u{1}Müller",

@@ -58,7 +58,7 @@ fn view(context: &HttpContext, home: &MailboxAccess, folder: &ObjectFolder) -> C
         kind: kind_of(folder.purpose),
         name: display_name(folder),
         objects: folder.exists,
-        address: dav_url(&context.host, folder.purpose, owner, &folder.slug),
+        address: dav_url(&context.public_url(), folder.purpose, owner, &folder.slug),
         shares: shares(context, owner, folder.id.0),
         publication: publication::listing_view(context, home, folder.id.0),
     }
@@ -92,7 +92,7 @@ async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<Calend
                 kind: kind_of(folder.purpose),
                 name: display_name(&folder),
                 objects: folder.exists,
-                address: dav_url(&context.host, folder.purpose, viewer, &slug),
+                address: dav_url(&context.public_url(), folder.purpose, viewer, &slug),
                 owner: colleague_view(context, owner),
                 access: access.into(),
                 subscribed: opened.is_subscribed(folder.id.0),

@@ -60,14 +60,14 @@ fn dns_state(context: &HttpContext) -> ChecklistState {
 fn has_own_certificate(context: &HttpContext) -> bool {
     let Some(presented) = context.tls.certificate_info() else { return false };
     let now = (context.env.clock.now().0 / 1000) as i64;
-    let listed = |setting| parse_hosts(&context.directory.text(setting)).unwrap_or_default();
-    let names = [vec![context.host.clone()], listed(key::TLS_NAMES), listed(key::ACME_NAMES)];
+    let ordered = parse_hosts(&context.directory.text(key::ACME_NAMES)).unwrap_or_default();
+    let names = [vec![context.host.clone()], context.directory.shared_certificate_names(), ordered];
     (presented.validity.0..presented.validity.1).contains(&now)
         && names.iter().flatten().any(|name| presented.matches_host(name))
         && internal_ca_name(context).is_none_or(|name| name != presented.issuer)
 }
 
-fn internal_ca_name(context: &HttpContext) -> Option<String> {
+pub(super) fn internal_ca_name(context: &HttpContext) -> Option<String> {
     let stored = context.auth.secret(INTERNAL_CA_SECRET)?;
     let pair = KeyPair::from_bytes(&stored).ok()?;
     let info = CertificateInfo::from_pem(pair.certificate.as_bytes()).ok()?;

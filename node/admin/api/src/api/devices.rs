@@ -23,16 +23,8 @@ async fn apple_profile(
     caller: Caller,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    // Prefer the host name that the client used to this node's own name, so that the profile keeps
-    // working after this node is removed.
-    let requested_host =
-        headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let requested_host = requested_host.split(':').next().unwrap_or_default();
-    let is_certified = context
-        .tls
-        .certificate_info()
-        .is_some_and(|presented| presented.matches_host(requested_host));
-    let host = if is_certified { requested_host } else { &context.host };
+    let host = context.directory.host_for_clients(certified_host(&context, &headers));
+    let (dav_host, https) = context.public_origin().unwrap_or_else(|| (host.clone(), 443));
     let account = caller.account.as_deref();
     let account = account.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
     let address = context.directory.address_of(account).ok_or_else(|| {
@@ -43,7 +35,8 @@ async fn apple_profile(
     let domain = domain.map(|domain| domain.name.clone()).unwrap_or_default();
     let name = &account.display_name;
     let profile = AppleProfile {
-        host,
+        host: &host,
+        dav_host: &dav_host,
         organization: "",
         domain: &domain,
         name: if name.is_empty() { &account.name } else { name },
@@ -51,7 +44,7 @@ async fn apple_profile(
         login: &address,
         ldap: true,
         dav: "/dav/",
-        ports: Ports::default(),
+        ports: Ports { https, ..Ports::default() },
         ca: internal_ca(&context),
     };
     let plist = profile.plist().into_bytes();
@@ -74,4 +67,17 @@ async fn apple_profile(
         (header::CONTENT_DISPOSITION, "attachment; filename=\"posthouse.mobileconfig\""),
     ];
     Ok((headers, file).into_response())
+}
+
+/// Returns the host name of the request if the certificate covers it, and otherwise this node's own
+/// name. Without a client host name, this keeps a profile working after this node is removed.
+fn certified_host<'a>(context: &'a HttpContext, headers: &'a HeaderMap) -> &'a str {
+    let requested_host =
+        headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let requested_host = requested_host.split(':').next().unwrap_or_default();
+    let is_certified = context
+        .tls
+        .certificate_info()
+        .is_some_and(|presented| presented.matches_host(requested_host));
+    if is_certified { requested_host } else { &context.host }
 }

@@ -73,6 +73,10 @@ pub(crate) struct WhoAmI {
     version: String,
     /// Host name of this node.
     host: String,
+    /// The host name that users enter in their clients: the client host name, or else `host`.
+    client_host: String,
+    /// The public URL without a trailing slash; null unless it or the client host name is set.
+    public_url: Option<String>,
     /// The idle timeout of the session in seconds, if it has one.
     idle_seconds: Option<u64>,
     /// Whether this is a public computer, on which nothing is stored in the browser.
@@ -102,6 +106,8 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
         can_change_password: account.is_some_and(|one| context.auth.can_change_password(one)),
         version: context.version.clone(),
         host: context.host.clone(),
+        client_host: context.directory.host_for_clients(&context.host),
+        public_url: context.public_origin().map(|_| context.public_url()),
         idle_seconds: limits.and_then(|limits| limits.idle).map(|idle| idle.as_secs()),
         public: caller.computer == DeviceKind::Public,
         searches_archive: !caller.outside_admin_networks

@@ -199,6 +199,7 @@ fn findings(
         add("/log", true, document.to_string(), UnreadableDocument::REMEDY);
     }
     problems.extend(tls::problems(context));
+    problems.extend(super::client_host_name::problems(context));
     problems.sort_by_key(|problem| !problem.grave);
     problems
 }

@@ -22,7 +22,7 @@ use posthouse_api_types::{
     HandshakeFailureView, OrdersView, PresentedCertificate, StatusProblem, TlsInput, TlsView,
 };
 use posthouse_auth::{CertificateInfo, HandshakeFailure, ServerTls, key_type};
-use posthouse_directory::{NodeInfo, key, parse_hosts};
+use posthouse_directory::{NodeInfo, key};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use zeroize::Zeroizing;
 
@@ -174,7 +174,7 @@ fn secret(context: &HttpContext, name: &str) -> Option<KeyPair> {
 }
 
 fn view(context: &HttpContext) -> Result<TlsView, Problem> {
-    let extra_names = parse_hosts(&context.directory.text(key::TLS_NAMES)).unwrap_or_default();
+    let extra_names = context.directory.shared_certificate_names();
     let now = context.env.clock.now().0;
     let kinds = context.tls.key_types().into_iter().map(str::to_owned).collect();
     let handshake_failures = context.tls.handshake_failures().into_iter();

@@ -12,6 +12,11 @@ impl HttpContext {
         self.directory.public_url(&self.host, self.https_port())
     }
 
+    /// Returns the host name and port of the public URL, or `None` if the settings define none.
+    pub(crate) fn public_origin(&self) -> Option<(String, u16)> {
+        self.directory.public_origin(self.https_port())
+    }
+
     /// Returns the settings that autoconfig and Autodiscover give to clients.
     pub(crate) fn client_settings(&self) -> ClientSettings {
         ClientSettings::load(&self.directory, &self.auth, &self.host, self.https_port())

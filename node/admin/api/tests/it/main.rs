@@ -6,6 +6,7 @@ mod admin_networks;
 mod administration;
 mod calendars;
 mod certificates;
+mod client_host_name;
 mod cluster;
 mod connections;
 mod devices;

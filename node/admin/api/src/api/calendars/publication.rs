@@ -22,7 +22,7 @@ fn publication_view(
     publication: &Publication,
 ) -> PublicationView {
     let path = publication.path(home.owner.id, folder);
-    let address = Some(format!("https://{}{path}", context.host));
+    let address = Some(format!("{}{path}", context.public_url()));
     PublicationView { address, busy_only: publication.busy_only }
 }
 

@@ -5,9 +5,9 @@ use posthouse_net::percent;
 use posthouse_store::{FolderId, FolderUse};
 
 /// Returns the URL of a folder in the home collection of `viewer`.
-pub(super) fn dav_url(host: &str, purpose: FolderUse, viewer: AccountId, slug: &str) -> String {
+pub(super) fn dav_url(origin: &str, purpose: FolderUse, viewer: AccountId, slug: &str) -> String {
     let service = if purpose == FolderUse::Contacts { "card" } else { "cal" };
-    format!("https://{host}/dav/{service}/{}/{}/", viewer.0, percent::encode(slug))
+    format!("{origin}/dav/{service}/{}/{}/", viewer.0, percent::encode(slug))
 }
 
 /// Returns the last URL path segment under which a user sees another account's shared folder.
@@ -30,7 +30,7 @@ mod tests {
             (FolderUse::Notes, "a b/ü".to_owned(), format!("cal/{id}/a%20b%2F%C3%BC/")),
             (FolderUse::Contacts, shared_slug(FolderId(7)), format!("card/{id}/shared-7/")),
         ] {
-            let found = dav_url("mail.example.test", purpose, viewer, &slug);
+            let found = dav_url("https://mail.example.test", purpose, viewer, &slug);
             assert_eq!(found, format!("https://mail.example.test/dav/{expected}"));
         }
     }

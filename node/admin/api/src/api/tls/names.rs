@@ -14,15 +14,14 @@ pub struct AcmeNames {
 }
 
 impl AcmeNames {
-    /// Returns the configured ACME names, or else the additional TLS names and the host names of
-    /// all nodes.
+    /// Returns the configured ACME names, or else the client host name, the additional TLS names
+    /// and the host names of all nodes.
     pub fn from_settings(directory: &Directory) -> Self {
-        let listed = |key| parse_hosts(&directory.text(key)).unwrap_or_default();
-        let chosen = listed(key::ACME_NAMES);
+        let chosen = parse_hosts(&directory.text(key::ACME_NAMES)).unwrap_or_default();
         if !chosen.is_empty() {
             return Self { names: unique(chosen), omitted: Vec::new() };
         }
-        let mut names = listed(key::TLS_NAMES);
+        let mut names = directory.shared_certificate_names();
         let nodes = directory.nodes().into_iter().filter(NodeInfo::is_member);
         names.extend(nodes.map(|node| node.host));
         let names = unique(names);

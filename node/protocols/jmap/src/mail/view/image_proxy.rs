@@ -116,6 +116,7 @@ async fn fetch_once(context: &JmapContext, url: &Url) -> Option<http::Response<B
 /// Returns the addresses of the cluster's nodes, which may be public addresses.
 async fn node_addresses(context: &JmapContext) -> Vec<IpAddr> {
     let mut hosts = std::collections::BTreeSet::from([context.host.clone()]);
+    hosts.extend(context.directory.client_host_name());
     for node in context.directory.nodes() {
         let links = node.links.iter().filter_map(|link| link.rsplit_once(':'));
         hosts.extend(links.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()));
