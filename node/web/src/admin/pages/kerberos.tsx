@@ -12,7 +12,7 @@ export function KerberosPage() {
   const keytab = useQuery({ queryKey: ["keytab"], queryFn: () => api("get", "/keytab") });
   const queries = useQueryClient();
   const rights = useRights();
-  const host = useSession().data?.host ?? "mail.example.com";
+  const host = useSession().data?.client_host ?? "mail.example.com";
   const upload = useMutation({
     mutationFn: (file: File) => request<Schemas["KeytabView"]>("put", "/keytab", file),
     onSuccess: () => queries.invalidateQueries(),
@@ -42,7 +42,7 @@ export function KerberosPage() {
         <Stack gap="xs">
           <Title order={2} size="h4">{t("Creating a keytab")}</Title>
           <Text>
-            <WithElements text={t("The keytab must contain the service principals {principals} and {last} for this node’s host name, all mapped to one dedicated account. On a domain controller, run this command for each principal (after the first, add {options} followed by the previous output file):")}
+            <WithElements text={t("The keytab must contain the service principals {principals} and {last} for the host name that clients use, all mapped to one dedicated account. On a domain controller, run this command for each principal (after the first, add {options} followed by the previous output file):")}
               elements={{
                 principals: <><Code>HTTP</Code>, <Code>imap</Code>, <Code>smtp</Code>, <Code>SMTPSVC</Code>, <Code>pop</Code></>,
                 last: <Code>ldap</Code>,

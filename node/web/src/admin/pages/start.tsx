@@ -18,7 +18,7 @@ function Welcome() {
     <Paper withBorder p="lg">
       <Stack gap="xs">
         <Text>{t("You are signed in as {name}.", { name: session?.display_name || session?.name || "" })}</Text>
-        <Text>{t("Your email address is {address}. The server name for your mail client is {host}.", { address: session?.mail || "—", host: session?.host ?? "" })}</Text>
+        <Text>{t("Your email address is {address}. The server name for your mail client is {host}.", { address: session?.mail || "—", host: session?.client_host ?? "" })}</Text>
         <Anchor href="/mail">{t("Mail, calendar and contacts")}</Anchor>
         <Anchor component={Link} to="/account">{t("Your account")}</Anchor>
         <Anchor component={Link} to="/sorting">{t("Mail rules and out of office")}</Anchor>

@@ -96,6 +96,7 @@ export const SECTIONS: Section[] = [
   { at: "/kerberos", title: t("Tickets"), settings: {
     "auth.kerberos.require_tls": [t("Require TLS"), t("Without TLS, an attacker who can modify the traffic can take over a session that was authenticated with a ticket.")],
     "auth.kerberos.rc4": [t("Allow RC4 encryption"), t("RC4 is weak. Allow it only for a directory that does not yet support stronger encryption.")],
+    "clients.autoconfig_kerberos": [t("Kerberos in autoconfig"), t("Thunderbird uses the first method and does not fall back to the next. Put the password first if most computers are outside the domain.")],
     "http.kdc_proxy": [t("KDC proxy"), t("Computers on external networks can obtain Kerberos tickets over HTTPS (MS-KKDCP, path /KdcProxy).")],
   } },
   { at: "/kerberos", title: t("NTLM (for clients without Kerberos)"), settings: {
@@ -126,6 +127,10 @@ export const SECTIONS: Section[] = [
     "auth.certificates.authorities": t("Trusted CAs for client certificates"),
   } },
   { at: "/admin-access", title: t("Admin access"), own: true, settings: { "admin.networks": [t("Networks from which administration is allowed"), t("If the list is empty, administration is allowed from anywhere. Webmail and mail clients are not restricted.")] } },
+  { at: "/services", title: t("Client access"), settings: {
+    "clients.host_name": [t("Client host name"), t("Enter a name that reaches the cluster as a whole, and create it in DNS. If it is empty, each node gives clients its own host name, and they cannot fail over.")],
+    "http.public_url": [t("Public URL"), t("This URL is used for webmail, CalDAV and CardDAV. Enter it only if it differs from the client host name and the HTTPS port, for example behind a reverse proxy.")],
+  } },
   { at: "/cluster", title: t("Replication and mailbox moves"), settings: {
     "cluster.replicas": [t("Replicas per new store"), ""],
     "cluster.replace_after_seconds": [t("Replace an unreachable node after"), t("The node’s replicas are reassigned to another node.")],
@@ -143,7 +148,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/certificate", title: t("Host names and ACME options"), settings: {
     "tls.names": [t("Additional host names"), t("Enter other names by which clients reach the nodes. They are included in the certificates that the nodes generate.")],
-    "tls.acme.names": [t("Host names for ACME"), t("If the list is empty, the additional host names and those of all nodes are used, except names that public CAs do not certify.")],
+    "tls.acme.names": [t("Host names for ACME"), t("If the list is empty, the client host name, the additional host names and those of all nodes are used, except names that public CAs do not certify.")],
     "tls.acme.contact": [t("ACME contact address"), ""],
     "tls.acme.authorities": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
   } },

@@ -28,6 +28,7 @@ const CHOICES: Record<string, Record<string, string>> = {
   "filter.policy": { domain: t("Follow the sender’s DMARC policy"), junk: t("Deliver to Junk"), nothing: t("Count only") },
   "smtp.mta_sts": { none: t("No policy"), testing: t("Testing (report TLS failures)"), enforce: t("Enforce (require TLS)") },
   "smtp.subaddress_sign": { "": t("No separator") },
+  "clients.autoconfig_kerberos": { first: t("Kerberos first"), last: t("Password first"), off: t("Password only") },
   "auth.scram": { auto: t("If it works for all users"), always: t("Always"), never: t("Never") },
 };
 

@@ -10,10 +10,13 @@ import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../../share
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
+import { useSettings } from "../../settings/setting";
 import { LIVE } from "./cluster";
 
 type Invite = Schemas["NewInvite"];
 type Known = Schemas["InviteView"];
+
+const CLIENT_HOST_NAME = "clients.host_name";
 
 const LIFETIMES = [
   { value: "15", label: t("15 minutes") },
@@ -34,9 +37,16 @@ export function InviteDialog({ close }: { close: () => void }) {
   const queries = useQueryClient();
   const [host, setHost] = useState("");
   const [minutes, setMinutes] = useState("60");
+  const [clientHost, setClientHost] = useState("");
+  const lacksClientHost = useSettings().data?.some((setting) => setting.name === CLIENT_HOST_NAME && setting.value === "");
   const make = useMutation({
-    mutationFn: () => api("post", "/cluster/invites", { body: { host: host.trim(), minutes: Number(minutes) } }),
-    onSuccess: () => queries.invalidateQueries({ queryKey: ["cluster"] }),
+    mutationFn: async () => {
+      // The name is set first, so that an invalid one does not leave an unused invitation behind.
+      const value = clientHost.trim();
+      if (value) await api("put", "/settings/{name}", { at: { name: CLIENT_HOST_NAME }, body: { value } });
+      return api("post", "/cluster/invites", { body: { host: host.trim(), minutes: Number(minutes) } });
+    },
+    onSuccess: () => queries.invalidateQueries(),
   });
   const submit = (event: FormEvent) => {
     event.preventDefault();
@@ -55,6 +65,10 @@ export function InviteDialog({ close }: { close: () => void }) {
             <Text>{t("An invite code allows one new node to join this cluster. Keep the code secret: it gives the same access to your data as a server’s disk.")}</Text>
             <TextInput label={t("Host name of the new node")} description={t("If you enter a host name, only a node with that name can use the code.")} placeholder={t("Any|host")} value={host}
               onChange={(e) => setHost(e.currentTarget.value)} error={fieldError(make.error, "host")} autoCapitalize="none" spellCheck={false} />
+            {lacksClientHost && (
+              <TextInput label={t("Client host name")} description={t("Enter a name that reaches the cluster as a whole, and create it in DNS. If it is empty, each node gives clients its own host name, and they cannot fail over.")} placeholder="mail.example.com" value={clientHost}
+                onChange={(e) => setClientHost(e.currentTarget.value)} error={fieldError(make.error, "value")} autoCapitalize="none" spellCheck={false} />
+            )}
             <Select label={t("Valid for")} data={LIFETIMES} value={minutes} allowDeselect={false} onChange={(value) => setMinutes(value ?? "60")} />
             <ProblemAlert error={make.error} />
             <Group justify="flex-end">
