@@ -19,8 +19,8 @@ use zeroize::Zeroizing;
 
 use crate::{
     AuthError, AuthOptions, DeviceKind, Exchange, FailureRecord, Identity, LoginOrigin, MECHANISMS,
-    Mechanism, MechanismSpec, NetlogonForwarder, Service, SessionClient, SessionTimeouts,
-    SessionWatch, TokenVerifier,
+    Mechanism, MechanismSpec, NetlogonForwarder, Service, SessionClient, SessionEndReason,
+    SessionTimeouts, SessionWatch, TokenVerifier,
     auth_state::{AuthState, AuthTuning, LoginFailure},
     directory_access::DirectoryAccess,
     error::escaped,
@@ -241,6 +241,18 @@ impl Authenticator {
     /// reports when the session must end, for example because the account was disabled.
     pub fn watch_session(&self, identity: &Identity, origin: &LoginOrigin) -> SessionWatch {
         self.inner.session_monitor.watch(identity.grant.clone(), origin.service, origin.address)
+    }
+
+    /// Checks that an earlier login is still valid, and returns its identity with the current
+    /// account data and rights.
+    pub fn revalidate(
+        &self,
+        identity: Identity,
+        origin: &LoginOrigin,
+    ) -> Result<Identity, SessionEndReason> {
+        let access = (&*self.inner.admission.rules(), origin.service, origin.address);
+        let account = self.inner.validate_session(&identity.grant, access)?;
+        Ok(Identity { rights: self.inner.directory.rights(account.id), account, ..identity })
     }
 
     /// Ends all sessions of an account, for the web UI and every protocol, on all nodes.

@@ -16,8 +16,7 @@ pub enum Service {
     Pop3,
     /// CalDAV and CardDAV.
     Dav,
-    /// JMAP clients that authenticate with a name and password. The web UI counts as
-    /// [`Service::Http`] even when it uses JMAP.
+    /// JMAP clients. The web UI counts as [`Service::Http`] even when it uses JMAP.
     Jmap,
 }
 
@@ -158,6 +157,7 @@ pub struct MechanismSpec {
 }
 
 const SASL: &[Service] = &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
+const HTTP: &[Service] = &[Service::Http, Service::Dav, Service::Jmap];
 
 /// All mechanisms, strongest first.
 pub const MECHANISMS: &[MechanismSpec] = &[
@@ -185,7 +185,7 @@ pub const MECHANISMS: &[MechanismSpec] = &[
     MechanismSpec {
         mechanism: Mechanism::Negotiate,
         name: "Negotiate",
-        services: &[Service::Http],
+        services: HTTP,
         needs_tls: true,
         needs_keytab: true,
     },
@@ -227,7 +227,7 @@ pub const MECHANISMS: &[MechanismSpec] = &[
     MechanismSpec {
         mechanism: Mechanism::Basic,
         name: "Basic",
-        services: &[Service::Http, Service::Dav, Service::Jmap],
+        services: HTTP,
         needs_tls: true,
         needs_keytab: false,
     },
@@ -236,7 +236,14 @@ pub const MECHANISMS: &[MechanismSpec] = &[
     MechanismSpec {
         mechanism: Mechanism::Ntlm,
         name: "NTLM",
-        services: &[Service::Imap, Service::Pop3, Service::Submission, Service::Http],
+        services: &[
+            Service::Imap,
+            Service::Pop3,
+            Service::Submission,
+            Service::Http,
+            Service::Dav,
+            Service::Jmap,
+        ],
         needs_tls: true,
         needs_keytab: false,
     },

@@ -30,7 +30,7 @@ use scram::ScramExchange;
 use spnego::SpnegoExchange;
 
 use crate::{
-    AuthError, Identity, LoginOrigin, Mechanism,
+    AuthError, Identity, LoginOrigin, Mechanism, Service,
     auth_state::{AuthState, LoginFailure},
     sasl::password::PasswordAttempt,
     verify::password::text::Password,
@@ -78,6 +78,7 @@ pub struct Exchange {
     mechanism: Mechanism,
     origin: LoginOrigin,
     state: ExchangeState,
+    is_channel_bound: bool,
 }
 
 impl Exchange {
@@ -111,7 +112,7 @@ impl Exchange {
                 ExchangeState::Kerberos(Box::new(kerberos))
             }
         };
-        Self { inner, mechanism, origin, state }
+        Self { inner, mechanism, origin, state, is_channel_bound: false }
     }
 
     /// Returns the challenge to send if the client gave no initial response. It is a prompt for
@@ -157,6 +158,7 @@ impl Exchange {
             }
             ExchangeState::Spnego(mut spnego) => {
                 let step = spnego.step(input).await;
+                self.is_channel_bound = spnego.is_channel_bound;
                 self.resume_after(step, ExchangeState::Spnego(spnego))
             }
             ExchangeState::Ntlm(mut ntlm) => {
@@ -186,6 +188,11 @@ impl Exchange {
         step
     }
 
+    /// Returns the service to which the client authenticates.
+    pub fn service(&self) -> Service {
+        self.origin.service
+    }
+
     /// Returns whether the exchange expects another NTLM message, raw or within SPNEGO.
     pub fn awaits_ntlm_message(&self) -> bool {
         match &self.state {
@@ -193,6 +200,12 @@ impl Exchange {
             ExchangeState::Spnego(spnego) => spnego.awaits_ntlm_message(),
             _ => false,
         }
+    }
+
+    /// Returns whether a Negotiate or GSS-SPNEGO exchange has accepted a Kerberos authenticator that
+    /// is bound to this server's TLS certificate.
+    pub fn is_channel_bound(&self) -> bool {
+        self.is_channel_bound
     }
 
     /// Verifies the HTTP Basic credentials of one request. The result is cached, because the next

@@ -43,6 +43,8 @@ pub(crate) struct KerberosExchange {
     /// The client principal, once it is known.
     principal: String,
     account: Option<Arc<Account>>,
+    /// Whether the client has bound its authenticator to the TLS channel.
+    pub(super) is_channel_bound: bool,
 }
 
 enum KerberosPhase {
@@ -77,6 +79,7 @@ impl KerberosExchange {
             header,
             principal,
             account,
+            is_channel_bound: false,
         }
     }
 
@@ -129,7 +132,10 @@ impl KerberosExchange {
                 self.phase = KerberosPhase::Establish(context);
                 return Ok(Step::Challenge(token));
             }
-            AcceptStep::Complete { last, client } => (last, client),
+            AcceptStep::Complete { last, client, is_channel_bound } => {
+                self.is_channel_bound = is_channel_bound;
+                (last, client)
+            }
         };
         self.principal.clone_from(&client.principal);
         if self.header.is_none() {

@@ -24,6 +24,8 @@ pub(crate) struct SpnegoExchange {
     mechanism: Mechanism,
     origin: LoginOrigin,
     state: SpnegoState,
+    /// Whether the client has bound a Kerberos authenticator to the TLS channel.
+    pub(super) is_channel_bound: bool,
 }
 
 enum SpnegoState {
@@ -50,7 +52,7 @@ struct NtlmNegotiation {
 
 impl SpnegoExchange {
     pub(crate) fn new(inner: Arc<AuthState>, mechanism: Mechanism, origin: LoginOrigin) -> Self {
-        Self { inner, mechanism, origin, state: SpnegoState::Begin }
+        Self { inner, mechanism, origin, state: SpnegoState::Begin, is_channel_bound: false }
     }
 
     /// Processes the client's next message.
@@ -65,6 +67,7 @@ impl SpnegoExchange {
         match state {
             SpnegoState::Kerberos(mut kerberos) => {
                 let step = kerberos.step(input).await;
+                self.is_channel_bound = kerberos.is_channel_bound;
                 self.continue_with(step, SpnegoState::Kerberos(kerberos))
             }
             SpnegoState::RawNtlm(mut ntlm) => {

@@ -40,7 +40,7 @@ pub(crate) enum AcceptStep {
     /// The token must be sent to the client, which will send another.
     Continue(Vec<u8>),
     /// The client is authenticated. If `last` is present, it must be sent to the client.
-    Complete { last: Option<Vec<u8>>, client: KerberosClient },
+    Complete { last: Option<Vec<u8>>, client: KerberosClient, is_channel_bound: bool },
 }
 
 /// A security context that a client is establishing.
@@ -65,8 +65,9 @@ impl AcceptorContext {
 
     pub(crate) fn step(&mut self, token: &[u8]) -> Result<AcceptStep, GssError> {
         let bindings = self.bindings.as_deref();
-        let (reply, established) = self.context.accept(&self.acceptor.cred, token, bindings)?;
-        if !established {
+        let sys::Accepted { reply, is_established, is_channel_bound } =
+            self.context.accept(&self.acceptor.cred, token, bindings)?;
+        if !is_established {
             return Ok(AcceptStep::Continue(reply));
         }
         // SPNEGO is configured to negotiate only Kerberos. This check is defence in depth.
@@ -81,7 +82,8 @@ impl AcceptorContext {
             text: "the principal is not UTF-8".to_owned(),
         })?;
         let last = Some(reply).filter(|reply| !reply.is_empty());
-        Ok(AcceptStep::Complete { last, client: KerberosClient { principal, sid: sid_of(&name) } })
+        let client = KerberosClient { principal, sid: sid_of(&name) };
+        Ok(AcceptStep::Complete { last, client, is_channel_bound })
     }
 
     /// Wraps a message with integrity protection only.

@@ -25,6 +25,8 @@ const INDEFINITE: OM_uint32 = 0xffff_ffff;
 const ERROR_BITS: OM_uint32 = 0xffff_0000;
 /// GSS_S_CONTINUE_NEEDED.
 const CONTINUE_NEEDED: OM_uint32 = 1;
+/// `GSS_C_CHANNEL_BOUND_FLAG`, which MIT Kerberos reports since version 1.19.
+const CHANNEL_BOUND: u32 = 0x800;
 
 const KRB5: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
 const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
@@ -90,6 +92,15 @@ impl Drop for Credential {
 /// The acceptor's security context. The handle is null until the first token has been processed.
 pub(super) struct SecurityContext(gss_ctx_id_t);
 
+/// The result of a successful call of `gss_accept_sec_context`.
+pub(super) struct Accepted {
+    /// The token for the initiator, which may be empty.
+    pub(super) reply: Vec<u8>,
+    pub(super) is_established: bool,
+    /// Whether the initiator sent channel bindings and they matched the acceptor's.
+    pub(super) is_channel_bound: bool,
+}
+
 // SAFETY: the handle is not tied to a thread. The type is not `Sync`, so calls on one context never overlap.
 unsafe impl Send for SecurityContext {}
 
@@ -98,13 +109,13 @@ impl SecurityContext {
         Self(ptr::null_mut())
     }
 
-    /// Processes a token. Returns the reply, which may be empty, and whether the context is established.
+    /// Processes a token from the initiator.
     pub(super) fn accept(
         &mut self,
         credential: &Credential,
         token: &[u8],
         channel_bindings: Option<&[u8]>,
-    ) -> Result<(Vec<u8>, bool), Error> {
+    ) -> Result<Accepted, Error> {
         let mut bindings = channel_bindings.map(|data| gss_channel_bindings_struct {
             initiator_addrtype: 0,
             initiator_address: EMPTY,
@@ -112,7 +123,7 @@ impl SecurityContext {
             acceptor_address: EMPTY,
             application_data: input(data),
         });
-        let (mut minor, mut reply) = (0, Output(EMPTY));
+        let (mut minor, mut flags, mut reply) = (0, 0, Output(EMPTY));
         // SAFETY: the handles are valid or null, and the inputs outlive the call, which only reads them. The outputs that are
         // passed as null are optional (RFC 2744 §5.1).
         let major = unsafe {
@@ -125,7 +136,7 @@ impl SecurityContext {
                 ptr::null_mut(),
                 ptr::null_mut(),
                 &mut reply.0,
-                ptr::null_mut(),
+                &mut flags,
                 ptr::null_mut(),
                 ptr::null_mut(),
             )
@@ -133,7 +144,11 @@ impl SecurityContext {
         if major & ERROR_BITS != 0 {
             return Err(error(major, minor));
         }
-        Ok((reply.to_vec(), major & CONTINUE_NEEDED == 0))
+        Ok(Accepted {
+            reply: reply.to_vec(),
+            is_established: major & CONTINUE_NEEDED == 0,
+            is_channel_bound: flags & CHANNEL_BOUND != 0,
+        })
     }
 
     /// Returns the name of the initiator, or `None` if the negotiated mechanism is not Kerberos.
