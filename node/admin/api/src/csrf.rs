@@ -2,6 +2,7 @@
 
 use axum::http::{HeaderMap, Method, Uri};
 use posthouse_api_types::CSRF_HEADER;
+use posthouse_http::headers::{has_foreign_origin, is_cross_site};
 
 use crate::Problem;
 
@@ -11,15 +12,9 @@ pub(crate) fn check_same_origin(
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Result<(), Problem> {
-    let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or("\0"));
-    let site = text("sec-fetch-site");
-    let host = uri.authority().map(|a| a.as_str()).or_else(|| text("host")).unwrap_or_default();
-    let foreign_origin = text("origin").is_some_and(|origin| {
-        origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://")) != Some(host)
-    });
     let changes = !matches!(*method, Method::GET | Method::HEAD);
-    let refused = matches!(site, Some("cross-site" | "same-site"))
-        || (changes && (foreign_origin || text(CSRF_HEADER).is_none()));
+    let refused = is_cross_site(headers)
+        || (changes && (has_foreign_origin(uri, headers) || !headers.contains_key(CSRF_HEADER)));
     if refused {
         tracing::warn!(target: "security", %method, path = ?uri.path(), "cross-origin request rejected");
         return Err(Problem::forbidden(

@@ -1,5 +1,5 @@
 //! Serves JMAP on the same listener. Webmail authenticates with its session cookie, and other
-//! clients with a name and password.
+//! clients with Basic, Negotiate or NTLM.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,9 +12,10 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::StreamExt;
+use posthouse_api_types::CSRF_HEADER;
 use posthouse_auth::{Identity, LoginOrigin, Service};
 use posthouse_directory::key;
-use posthouse_http::{Peer, UPLOAD_READ_TIMEOUT, headers, login};
+use posthouse_http::{Peer, UPLOAD_READ_TIMEOUT, headers, login, negotiate::with_negotiate};
 use tower_http::{
     compression::{CompressionLayer, DefaultPredicate, Predicate},
     timeout::RequestBodyTimeoutLayer,
@@ -32,8 +33,9 @@ const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Merges the JMAP routes with the web UI. Each authenticated request to `jmap` carries the
 /// client's address and the user's [`Identity`].
 pub fn with_jmap(web_ui: Router, jmap: Router, context: Arc<HttpContext>) -> Router {
-    let jmap = jmap
-        .layer(from_fn_with_state(context, authenticate))
+    let auth = context.auth.clone();
+    let jmap = jmap.layer(from_fn_with_state(context, authenticate));
+    let jmap = with_negotiate(jmap, auth, Service::Jmap, may_negotiate)
         .layer(RequestBodyTimeoutLayer::new(UPLOAD_READ_TIMEOUT))
         .layer(CompressionLayer::new().compress_when(DefaultPredicate::new().and(is_not_download)))
         .layer(from_fn(headers::add));
@@ -46,6 +48,17 @@ fn is_not_download(_: StatusCode, _: Version, headers: &HeaderMap, _: &Extension
     !headers.contains_key(header::CONTENT_DISPOSITION)
 }
 
+fn is_browser(headers: &HeaderMap) -> bool {
+    headers.contains_key("sec-fetch-site") || headers.contains_key(header::ORIGIN)
+}
+
+/// Excludes webmail from Negotiate and NTLM. A browser would answer the challenge by itself, and
+/// thereby give the page access to the mailbox after its session has ended. The cookie and the CSRF
+/// header identify webmail in browsers that send no fetch metadata.
+fn may_negotiate(headers: &HeaderMap) -> bool {
+    !is_browser(headers) && !headers.contains_key(CSRF_HEADER) && session_token(headers).is_none()
+}
+
 async fn authenticate(
     State(context): State<Arc<HttpContext>>,
     mut request: Request,
@@ -53,8 +66,7 @@ async fn authenticate(
 ) -> Response {
     let peer = request.extensions().get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
     let (basic, request_headers) = (login::basic_credentials(request.headers()), request.headers());
-    let is_browser = request_headers.contains_key("sec-fetch-site")
-        || request_headers.contains_key(header::ORIGIN);
+    let is_browser = is_browser(request_headers);
     // Check the origin to prevent CSRF, because browsers attach cookies and cached Basic
     // credentials even to requests that other sites trigger.
     if (is_browser || (basic.is_none() && session_token(request_headers).is_some()))
@@ -67,7 +79,11 @@ async fn authenticate(
     let jmap_origin = peer.origin_for(Service::Jmap);
     let identity: Option<Identity> = match basic {
         Some(token) => login::verify_basic(&context.auth, jmap_origin.clone(), &token).await,
-        None => session.as_ref().and_then(|token| context.auth.session(token, peer.address())),
+        None => match &session {
+            Some(token) => context.auth.session(token, peer.address()),
+            // Negotiate or NTLM may have authenticated the request already.
+            None => request.extensions_mut().remove::<Identity>(),
+        },
     };
     if identity.as_ref().is_some_and(|one| !context.auth.is_allowed(one.account.id, &jmap_origin)) {
         let reason = "an access rule does not allow you to read mail from this network";

@@ -48,7 +48,10 @@ pub mod stored {
 use std::sync::Arc;
 
 use axum::Router;
-use posthouse_http::{WebUi, autodiscover_router, kdc_proxy_router, mta_sts_router};
+use posthouse_auth::Service;
+use posthouse_http::{
+    WebUi, autodiscover_router, kdc_proxy_router, mta_sts_router, negotiate::with_negotiate,
+};
 
 /// Builds the routes of a configured node: the web UI, `/api/v1`, `/metrics`, `/healthz` and
 /// `/readyz`.
@@ -56,11 +59,13 @@ pub fn router(context: Arc<HttpContext>, ui: &'static WebUi) -> Router {
     let mail = context.mail.clone();
     let lookup_mx = move |domain| mail.mx_hosts(domain);
     let node = context.clone();
+    // Autodiscover needs no login, but it completes the exchange of a client that sends a token.
+    let autodiscover = autodiscover_router(move || node.client_settings());
     web_ui::with_common_layers(
         api::router(context.clone())
             .merge(health::router(context.clone()))
             .merge(mta_sts_router(context.directory.clone(), context.host.clone(), lookup_mx))
-            .merge(autodiscover_router(move || node.client_settings()))
+            .merge(with_negotiate(autodiscover, context.auth.clone(), Service::Http, |_| true))
             .merge(kdc_proxy_router(context.directory.clone(), context.env.clone())),
         ui,
         Some(context),

@@ -8,7 +8,7 @@ use axum::{
     middleware::{Next, from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
 };
-use posthouse_auth::{Authenticator, Service};
+use posthouse_auth::{Authenticator, Identity, Service};
 use posthouse_directory::{Directory, key};
 use tower::ServiceExt;
 use tower_http::{compression::CompressionLayer, timeout::RequestBodyTimeoutLayer};
@@ -16,17 +16,18 @@ use tower_http::{compression::CompressionLayer, timeout::RequestBodyTimeoutLayer
 use crate::{
     Peer, UPLOAD_READ_TIMEOUT, headers,
     login::{BASIC_CHALLENGE, audit_actor, basic_credentials, verify_basic},
+    negotiate::with_negotiate,
 };
 
 /// The path to which DAV requests for the root are rewritten.
 const DAV_ROOT: &str = "/dav/";
 
 /// Merges the DAV routes with the web UI. A request to `dav` carries a
-/// [`posthouse_auth::Identity`] if it has valid Basic credentials, and none if it has no
-/// credentials.
+/// [`Identity`] if Basic, Negotiate or NTLM has authenticated it.
 pub fn with_dav(web_ui: Router, dav: Router, auth: Authenticator, directory: Directory) -> Router {
-    let dav = dav
-        .layer(from_fn_with_state((auth, directory), authenticate))
+    let dav = dav.layer(from_fn_with_state((auth.clone(), directory), authenticate));
+    // Browsers are not excluded, because Thunderbird sends the same headers as a browser.
+    let dav = with_negotiate(dav, auth, Service::Dav, |_| true)
         .layer(RequestBodyTimeoutLayer::new(UPLOAD_READ_TIMEOUT))
         .layer(CompressionLayer::new())
         .layer(from_fn(headers::add));
@@ -54,23 +55,23 @@ async fn rewrite_root_requests(
 
 async fn authenticate(
     State((auth, directory)): State<(Authenticator, Directory)>,
+    peer: Peer,
     mut request: Request,
     next: Next,
 ) -> Response {
     if let Some(token) = basic_credentials(request.headers()) {
-        let peer = request.extensions().get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
         let Some(identity) = verify_basic(&auth, peer.origin_for(Service::Dav), &token).await
         else {
             return (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, BASIC_CHALLENGE)])
                 .into_response();
         };
-        let limit = directory.integer(key::SESSIONS_PER_ADDRESS);
-        peer.mark_authenticated(identity.account.id, limit);
-        let person = identity.proxy_user.as_ref().unwrap_or(&identity.account);
-        let from = (Some(&peer), request.headers());
-        let actor = audit_actor(&directory, Some(person), "DAV", from);
         request.extensions_mut().insert(identity);
-        return actor.scope(next.run(request)).await;
     }
-    next.run(request).await
+    let Some(identity) = request.extensions().get::<Identity>() else {
+        return next.run(request).await;
+    };
+    peer.mark_authenticated(identity.account.id, directory.integer(key::SESSIONS_PER_ADDRESS));
+    let person = identity.proxy_user.as_ref().unwrap_or(&identity.account);
+    let actor = audit_actor(&directory, Some(person), "DAV", (Some(&peer), request.headers()));
+    actor.scope(next.run(request)).await
 }

@@ -57,3 +57,19 @@ pub fn host(uri: &Uri, headers: &HeaderMap) -> Option<String> {
     let named = || headers.get(header::HOST)?.to_str().ok()?.parse::<Authority>().ok();
     uri.authority().cloned().or_else(named).map(|authority| authority.host().to_owned())
 }
+
+/// Returns whether the browser reports that a page of another origin has triggered the request. A
+/// sibling host in the same domain counts as another origin.
+pub fn is_cross_site(headers: &HeaderMap) -> bool {
+    headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site" || site == "same-site")
+}
+
+/// Returns whether the request has an `Origin` header that does not name the requested host and port.
+pub fn has_foreign_origin(uri: &Uri, headers: &HeaderMap) -> bool {
+    let Some(origin) = headers.get(header::ORIGIN) else { return false };
+    let origin = origin.to_str().unwrap_or_default();
+    let origin = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"));
+    let host =
+        uri.authority().map(Authority::as_str).or_else(|| headers.get(header::HOST)?.to_str().ok());
+    origin.is_none() || origin != host
+}

@@ -2,8 +2,8 @@
 //!
 //! [`serve()`] serves any router on a socket with TLS, and attaches a [`Peer`] to each request.
 //! [`WebUi`] serves the files that the binary embeds. Protocols that run over HTTP authenticate
-//! with [`login`] and are mounted as in [`with_dav`]. Autodiscover, the MTA-STS policy, the KDC
-//! proxy and Apple configuration profiles ([`profile`]) are implemented here.
+//! with [`login`] and [`negotiate`], and are mounted as in [`with_dav`]. Autodiscover, the MTA-STS
+//! policy, the KDC proxy and Apple configuration profiles ([`profile`]) are implemented here.
 #![forbid(unsafe_code)]
 
 mod assets;
@@ -15,6 +15,7 @@ mod kdc_proxy;
 mod layers;
 pub mod login;
 mod mta_sts;
+pub mod negotiate;
 mod peer;
 pub mod profile;
 mod redirect;
@@ -27,7 +28,7 @@ pub use dav::with_dav;
 pub use kdc_proxy::kdc_proxy_router;
 pub use layers::{UPLOAD_READ_TIMEOUT, with_request_limits, with_response_layers};
 pub use mta_sts::mta_sts_router;
-pub use peer::{Negotiation, Peer};
+pub use peer::Peer;
 pub use redirect::redirect_to_https;
 pub use serve::{ConnectionLimits, ServeOptions, serve};
 pub use ui_routing::for_admin_port;

@@ -8,15 +8,10 @@ use std::{
 
 use axum::{extract::FromRequestParts, http::request::Parts};
 use parking_lot::Mutex;
-use posthouse_auth::{ConnectionPermit, Exchange, LoginOrigin, Service, TlsSessionInfo};
+use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, TlsSessionInfo};
 use posthouse_directory::AccountId;
 
-/// An authentication exchange that waits for the client's next message on its connection.
-pub struct Negotiation {
-    /// The name of the HTTP authentication scheme.
-    pub scheme: &'static str,
-    pub exchange: Exchange,
-}
+use crate::negotiate::Negotiation;
 
 /// The connection on which a request arrived. Every request carries it as an extension.
 #[derive(Clone)]
@@ -27,7 +22,7 @@ pub struct Peer {
     pub local: SocketAddr,
     /// The TLS details, or `None` for a plaintext connection.
     pub tls: Option<TlsSessionInfo>,
-    /// A Negotiate or NTLM exchange that needs another leg; it belongs to the connection (RFC 4559 §6).
+    /// The state of Negotiate or NTLM authentication, which belongs to the connection (RFC 4559 §6).
     pub negotiation: Arc<Mutex<Option<Negotiation>>>,
     /// The connection's permit from the connection limiter.
     permit: Option<Arc<Mutex<ConnectionPermit>>>,

@@ -37,8 +37,6 @@ const MAX_HEADER_BYTES: usize = 32 * 1024;
 /// The extra header space for a Kerberos ticket. Windows tickets have up to 48,000 bytes, and
 /// Base64 adds a third.
 const MAX_TICKET_BYTES: usize = 72 * 1024;
-/// The path to which browsers send tickets.
-const NEGOTIATE_PATH: &str = "/api/v1/session/negotiate";
 const MAX_HEADER_FIELDS: usize = 100;
 /// The maximum number of concurrent requests on one HTTP/2 connection.
 const MAX_STREAMS: u32 = 64;
@@ -173,7 +171,7 @@ impl Connection {
     }
 }
 
-/// Rejects oversized headers on every path except [`NEGOTIATE_PATH`].
+/// Rejects oversized headers unless they carry a ticket to a path that accepts one.
 ///
 /// The HTTP parser must allow room for a Kerberos ticket on every request, because it does not know
 /// the path in advance. Rejecting other large requests before any further work keeps an HTTP/2
@@ -182,7 +180,9 @@ async fn limit_header_size(request: Request, next: Next) -> Response {
     let fields = request.headers().iter();
     let size: usize = fields.map(|(name, value)| name.as_str().len() + value.len()).sum();
     let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
-    if size + target > MAX_HEADER_BYTES && request.uri().path() != NEGOTIATE_PATH {
+    if size + target > MAX_HEADER_BYTES
+        && !crate::negotiate::may_have_large_token(request.uri().path(), request.headers())
+    {
         let mut refused = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE.into_response();
         if request.version() <= Version::HTTP_11 {
             // Closing the connection frees its enlarged buffer.

@@ -74,16 +74,24 @@ async fn redirect_ignores_the_host_header() {
 }
 
 #[tokio::test]
-async fn largest_windows_ticket_is_accepted_only_by_negotiate() {
+async fn largest_windows_ticket_is_accepted_only_where_tickets_are_checked() {
     let length = async |headers: HeaderMap| headers["authorization"].len().to_string();
     let router = Router::new()
         .route("/api/v1/session/negotiate", get(length))
+        .route("/dav/", get(length))
+        .route("/jmap/session", get(length))
         .route("/api/v1/session", get(length));
     let server = start(router, 10).await;
     let ticket = "a".repeat(48_000 / 3 * 4);
-    for (path, status) in [("/api/v1/session/negotiate", 200), ("/api/v1/session", 431)] {
+    for (path, scheme, status) in [
+        ("/api/v1/session/negotiate", "Negotiate", 200),
+        ("/dav/", "Negotiate", 200),
+        ("/jmap/session", "Negotiate", 200),
+        ("/dav/", "Basic", 431),
+        ("/api/v1/session", "Negotiate", 431),
+    ] {
         let request = format!(
-            "GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Negotiate {ticket}\r\n\r\n"
+            "GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: {scheme} {ticket}\r\n\r\n"
         );
         let response = server.send(request.as_bytes()).await;
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{path}: {response}");
