@@ -19,6 +19,7 @@ use anyhow::Result;
 
 pub use certificate::{ClientCertificate, TestCa};
 pub use channel::{TlsChannel, TlsClientConfig};
+pub use http::{HttpResponse, authorization, http_request};
 pub use kerberos::{Kerberos, KerberosOptions};
 pub use ntlm::Ntlm;
 pub use scram::Scram;

@@ -2,38 +2,84 @@
 
 use anyhow::{Context, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_auth::Service;
 
 use super::TlsChannel;
+
+/// An HTTP response. The body is read only if the response has a `Content-Length`.
+#[derive(Debug)]
+pub struct HttpResponse {
+    pub status: u16,
+    headers: Vec<(String, String)>,
+    pub body: String,
+}
+
+impl HttpResponse {
+    /// Returns the values of a header, in order.
+    pub fn header(&self, name: &str) -> Vec<&str> {
+        let matching = self.headers.iter().filter(|(found, _)| found.eq_ignore_ascii_case(name));
+        matching.map(|(_, value)| value.as_str()).collect()
+    }
+
+    /// Returns the names of the authentication schemes that the server offers.
+    pub fn schemes(&self) -> Vec<&str> {
+        self.header("www-authenticate")
+            .into_iter()
+            .filter_map(|value| value.split(' ').next())
+            .collect()
+    }
+
+    /// Returns the server's token for a scheme.
+    pub fn token(&self, scheme: &str) -> Result<Option<Vec<u8>>> {
+        let mut values = self.header("www-authenticate").into_iter();
+        let token = values.find_map(|value| value.strip_prefix(scheme)?.strip_prefix(' '));
+        Ok(token.filter(|_| scheme != "Basic").map(|token| STANDARD.decode(token)).transpose()?)
+    }
+}
+
+/// Returns the header line that carries a token.
+pub fn authorization(scheme: &str, token: &[u8]) -> String {
+    format!("Authorization: {scheme} {}", STANDARD.encode(token))
+}
+
+/// Sends a request such as `GET /jmap/session`, and leaves the connection open.
+pub fn http_request(
+    channel: &mut TlsChannel,
+    request: &str,
+    headers: &[&str],
+    body: &str,
+) -> Result<HttpResponse> {
+    let headers: String = headers.iter().flat_map(|line| [line, "\r\n"]).collect();
+    let length = body.len();
+    let head =
+        format!("{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n{headers}");
+    channel.send(format!("{head}\r\n{body}").as_bytes())?;
+    let status = channel.line()?.split(' ').nth(1).context("no status")?.parse()?;
+    let mut response = HttpResponse { status, headers: Vec::new(), body: String::new() };
+    while let Some((name, value)) = channel.line()?.split_once(": ") {
+        response.headers.push((name.to_owned(), value.to_owned()));
+    }
+    let length =
+        response.header("content-length").first().map_or(Ok(0), |length| length.parse())?;
+    response.body = String::from_utf8(channel.bytes(length)?)?;
+    Ok(response)
+}
 
 /// Sends an authenticated request. Returns the status and the server's token for this scheme.
 pub(super) fn send_token(
     channel: &mut TlsChannel,
+    service: Service,
     scheme: &str,
     token: &[u8],
 ) -> Result<(u16, Option<Vec<u8>>)> {
-    let token = STANDARD.encode(token);
-    // Basic works on any request, while the other schemes have their own endpoint.
-    let path = if scheme == "Basic" { "session" } else { "session/negotiate" };
-    let request = format!(
-        "GET /api/v1/{path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {scheme} {token}\r\n\r\n"
-    );
-    channel.send(request.as_bytes())?;
-    let status = channel.line()?;
-    let status = status.split(' ').nth(1).context("no status")?.parse()?;
-    let (mut length, mut challenge) = (0, None);
-    loop {
-        let line = channel.line()?;
-        let Some((name, value)) = line.split_once(": ") else { break };
-        match name.to_ascii_lowercase().as_str() {
-            "content-length" => length = value.parse()?,
-            "www-authenticate" => {
-                if let Some(text) = value.strip_prefix(&format!("{scheme} ")) {
-                    challenge = Some(STANDARD.decode(text)?);
-                }
-            }
-            _ => {}
-        }
-    }
-    channel.bytes(length)?;
-    Ok((status, challenge))
+    let request = match service {
+        Service::Dav => "PROPFIND /dav/",
+        Service::Jmap => "GET /jmap/session",
+        // In the API, Basic works on any request, while the other schemes have their own endpoint.
+        _ if scheme == "Basic" => "GET /api/v1/session",
+        _ => "GET /api/v1/session/negotiate",
+    };
+    let response =
+        http_request(channel, request, &[&authorization(scheme, token), "Depth: 0"], "")?;
+    Ok((response.status, response.token(scheme)?))
 }

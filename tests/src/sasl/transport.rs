@@ -51,7 +51,7 @@ pub fn login(
     let outcome = match service {
         Service::Ldap => authenticate_ldap(&mut channel, mechanism, &mut *client),
         Service::Http | Service::Dav | Service::Jmap => {
-            authenticate_http(&mut channel, mechanism, &mut *client)
+            authenticate_http(&mut channel, service, mechanism, &mut *client)
         }
         _ => authenticate_line_based(&mut channel, service, mechanism, &mut *client),
     };
@@ -136,12 +136,13 @@ fn authenticate_ldap(
 
 fn authenticate_http(
     channel: &mut TlsChannel,
+    service: Service,
     scheme: &str,
     client: &mut dyn SaslClient,
 ) -> Result<Result<(), String>> {
     let mut token = client.initial_response()?.unwrap_or_default();
     for _ in 0..MAX_ROUNDS {
-        match http::send_token(channel, scheme, &token)? {
+        match http::send_token(channel, service, scheme, &token)? {
             (200..=299, _) => return Ok(Ok(())),
             (401, Some(challenge)) => token = client.respond(&challenge)?,
             (status, _) => return Ok(Err(status.to_string())),

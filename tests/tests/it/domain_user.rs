@@ -16,6 +16,8 @@ use posthouse_tests::{
 use serde_json::json;
 use tokio::process::Command;
 
+use crate::http_negotiate::KerberosChecks;
+
 const HOST: &str = "mail.example.test";
 
 /// Starts a node on the well-known ports of the lab's mail host. It maps the lab's directory and
@@ -48,7 +50,8 @@ fn a_domain_user_with_a_ticket_can_use_mail_web_ui_and_ldap() {
         let found = run_with_input(&mut anonymous, "").await?;
         ensure!(!found.contains("@example.test"), "anonymous search: {found}");
         alice.web_login().await?;
-        alice.check_browser_login().await
+        alice.check_browser_login().await?;
+        KerberosChecks { lab: &lab, node, ccache }.run().await
     });
 }
 

@@ -29,6 +29,7 @@ mod domain_user;
 mod exchange;
 mod explanations;
 mod faults;
+mod http_negotiate;
 mod imap_clients;
 mod import;
 mod jmap;

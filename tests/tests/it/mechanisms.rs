@@ -22,8 +22,7 @@ use posthouse_tests::{
 };
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const SERVICES: &[Service] =
-    &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap, Service::Http];
+const SERVICES: &[Service] = Service::ALL;
 
 /// The credential that a client presents.
 #[derive(Clone, Copy, Debug)]

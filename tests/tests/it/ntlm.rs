@@ -16,6 +16,8 @@ use posthouse_tests::{
 use serde_json::json;
 use tokio::process::Command;
 
+use crate::http_negotiate::{Curl, check_ntlm_connection};
+
 const HOST: &str = "mail.example.test";
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -263,6 +265,10 @@ impl NtlmFixture {
         ensure!(printed.contains("set-cookie") && printed.contains("alice"), "{printed}");
         let printed = self.curl(&web, "EXAMPLE\\alice:Wrong-Pass-2026").await?;
         ensure!(!printed.to_lowercase().contains("set-cookie"), "{printed}");
+        // curl starts with HTTP/2, and must fall back to HTTP/1.1 by itself.
+        let curl = Curl { node: &self.node, ccache: "", options: &["--ntlm", "-u", &alice] };
+        curl.check_dav("ntlm").await?;
+        curl.check_jmap().await?;
         let inbox = format!("imaps://{HOST}/INBOX");
         let submission = format!("smtps://{HOST}/");
         let printed = self.curl(&["--login-options", "AUTH=NTLM", &inbox], &alice).await?;
@@ -455,6 +461,7 @@ fn ntlm_authenticates_only_valid_domain_and_local_users() {
         fixture.set("auth.ntlm.networks", "10.77.0.0/24").await?;
         fixture.wait_until_ready().await?;
         fixture.check_valid_logins().await?;
+        check_ntlm_connection(&fixture.lab, &fixture.node)?;
         fixture.check_reassigned_name().await?;
         fixture.check_invalid_logins().await?;
         fixture.check_failure_counts_once().await?;
