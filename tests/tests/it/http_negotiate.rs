@@ -27,10 +27,10 @@ const CROSS_ORIGIN_HEADERS: [&str; 3] = [
 ];
 
 /// Runs curl as Alice, with the options that select the scheme.
-pub struct Curl<'a> {
-    pub node: &'a TestNode,
-    pub ccache: &'a str,
-    pub options: &'a [&'a str],
+pub(crate) struct Curl<'a> {
+    pub(crate) node: &'a TestNode,
+    pub(crate) ccache: &'a str,
+    pub(crate) options: &'a [&'a str],
 }
 
 impl Curl<'_> {
@@ -46,7 +46,7 @@ impl Curl<'_> {
     }
 
     /// Stores an event and a contact under `uid`, and finds both again.
-    pub async fn check_dav(&self, uid: &str) -> Result<()> {
+    pub(crate) async fn check_dav(&self, uid: &str) -> Result<()> {
         let query = "<propfind xmlns='DAV:'><prop><current-user-principal/></prop></propfind>";
         let found =
             self.send("/dav/", &["-X", "PROPFIND", "-H", "Depth: 0", "-d", query], 207).await?;
@@ -75,7 +75,7 @@ impl Curl<'_> {
     }
 
     /// Uses the JMAP session, API, upload and download resources.
-    pub async fn check_jmap(&self) -> Result<()> {
+    pub(crate) async fn check_jmap(&self) -> Result<()> {
         let session: Value = serde_json::from_str(&self.send("/jmap/session", &[], 200).await?)?;
         ensure!(session["username"] == "alice@example.test", "{session}");
         let mail = "urn:ietf:params:jmap:mail";
@@ -119,15 +119,15 @@ impl Connection {
 }
 
 /// Checks Kerberos with a client that controls the connection and the headers.
-pub struct KerberosChecks<'a> {
-    pub lab: &'a AdLab,
-    pub node: &'a TestNode,
-    pub ccache: &'a str,
+pub(crate) struct KerberosChecks<'a> {
+    pub(crate) lab: &'a AdLab,
+    pub(crate) node: &'a TestNode,
+    pub(crate) ccache: &'a str,
 }
 
 impl KerberosChecks<'_> {
     /// Runs all checks. Alice is disabled afterwards.
-    pub async fn run(&self) -> Result<()> {
+    pub(crate) async fn run(&self) -> Result<()> {
         let (node, ccache) = (self.node, self.ccache);
         for (uid, version) in [("one", "--http1.1"), ("two", "--http2")] {
             let curl = Curl { node, ccache, options: &["--negotiate", "-u", ":", version] };
@@ -274,7 +274,7 @@ impl KerberosChecks<'_> {
 
 /// Checks that an NTLM exchange belongs to its connection, and that the connection then stays
 /// authenticated until the user's sessions are ended.
-pub fn check_ntlm_connection(lab: &AdLab, node: &TestNode) -> Result<()> {
+pub(crate) fn check_ntlm_connection(lab: &AdLab, node: &TestNode) -> Result<()> {
     let (mut connection, mut other) = (Connection::open(lab, node)?, Connection::open(lab, node)?);
     assert_eq!(connection.expect(DAV, &[], 401).schemes(), ["Negotiate", "NTLM", "Basic"]);
     let binding = Some(connection.0.end_point.clone());
