@@ -230,8 +230,9 @@ impl AuthState {
 
     /// Returns whether the address is exempt from lockout, typically because many users share it.
     fn is_exempt(&self, address: IpAddr) -> bool {
-        let text = self.directory.text(key::LOCKOUT_EXEMPT);
-        ntlm::contains(&text, address)
+        [key::LOCKOUT_EXEMPT, key::PROXY_PROTOCOL_NETWORKS, key::PROXY_FORWARDED_NETWORKS]
+            .into_iter()
+            .any(|setting| ntlm::contains(&self.directory.text(setting), address))
     }
 
     /// Logs a successful login and updates the metrics and the last login time.

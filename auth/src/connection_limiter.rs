@@ -12,7 +12,11 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_directory::AccountId;
-use tokio::{io::AsyncWriteExt, net::TcpStream, sync::Semaphore, time::timeout};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt},
+    sync::Semaphore,
+    time::timeout,
+};
 use tokio_rustls::TlsAcceptor;
 
 use crate::ServerTls;
@@ -128,14 +132,19 @@ impl ConnectionLimiter {
     /// Sends a protocol-specific rejection message and closes the connection. Pass `tls` on ports
     /// with implicit TLS. If too many rejections are in progress, the connection is closed without
     /// a message.
-    pub async fn reject(&self, stream: TcpStream, tls: Option<&ServerTls>, message: &str) {
+    pub async fn reject(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin,
+        tls: Option<&ServerTls>,
+        message: &str,
+    ) {
         let Ok(_permit) = self.0.rejections.try_acquire() else { return };
         let _ = timeout(REJECTION_TIMEOUT, send_and_close(stream, tls, message)).await;
     }
 }
 
 async fn send_and_close(
-    mut stream: TcpStream,
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
     tls: Option<&ServerTls>,
     message: &str,
 ) -> io::Result<()> {

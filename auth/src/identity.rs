@@ -29,6 +29,8 @@ pub struct LoginOrigin {
     /// The certificate chain that the client presented in the handshake. It has not been validated
     /// yet.
     pub certificate: Option<ClientChain>,
+    /// Whether an HTTP proxy forwarded the request over a connection that its clients share.
+    pub is_forwarded: bool,
     /// Whether the connection is to the ManageSieve port.
     pub(crate) is_managesieve: bool,
 }
@@ -45,6 +47,7 @@ impl LoginOrigin {
             channel_binding,
             exporter,
             certificate,
+            is_forwarded: false,
             is_managesieve: false,
         }
     }

@@ -3,6 +3,7 @@
 mod bayes;
 mod client_names;
 mod networks;
+pub(crate) mod proxies;
 mod sharing;
 
 use std::{

@@ -52,7 +52,9 @@ pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;
 pub use delegates::Delegate;
-pub use directory::{AccountFilter, Directory, DirectoryOptions, PersonQuery};
+pub use directory::{
+    AccountFilter, Directory, DirectoryOptions, PersonQuery, proxies::proxy_services,
+};
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
 pub use entry::{
     AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,

@@ -460,6 +460,16 @@ settings! {
     SESSIONS_TOTAL = "sessions.total", integer(10, 1_000_000), "10000";
     /// Idle timeout for a client that has signed in, in seconds.
     SESSION_IDLE = "sessions.idle_seconds", integer(60, 86_400), "1800";
+    /// Comma-separated addresses of load balancers that send the PROXY protocol, version 2. Their
+    /// connections to `proxy.protocol_services` must begin with its header. List only proxies,
+    /// because they can claim any client address.
+    PROXY_PROTOCOL_NETWORKS = "proxy.protocol_networks", SettingType::Networks { max: 4096 }, "\"\"", since 16;
+    /// Comma-separated services on which `proxy.protocol_networks` send the PROXY protocol. The
+    /// default is every client service except `admin`.
+    PROXY_PROTOCOL_SERVICES = "proxy.protocol_services", SettingType::Text { max: 512 }, "\"smtp, submission, submissions, imap, imaps, pop3, pop3s, sieve, ldap, ldaps, http, https\"", since 16;
+    /// Comma-separated addresses of HTTP reverse proxies whose X-Forwarded-For header is trusted.
+    /// List only proxies, because they can claim any client address.
+    PROXY_FORWARDED_NETWORKS = "proxy.forwarded_networks", SettingType::Networks { max: 4096 }, "\"\"", since 16;
     /// Number of failed sign-in attempts for one account within `auth.lockout.seconds` before the
     /// account is locked out (brute-force protection).
     LOCKOUT_ACCOUNT = "auth.lockout.account_failures", integer(3, 1_000), "10";
@@ -549,8 +559,8 @@ settings! {
     /// Act as a KDC proxy, through which computers on external networks obtain Kerberos tickets
     /// over HTTPS (MS-KKDCP, path /KdcProxy).
     KDC_PROXY = "http.kdc_proxy", SettingType::Bool, "false", since 5;
-    /// Comma-separated networks that are exempt from IP address lockout, such as proxies and
-    /// third-party webmail servers.
+    /// Comma-separated networks that are exempt from IP address lockout, such as NAT gateways and
+    /// third-party webmail servers. Trusted proxies are always exempt.
     LOCKOUT_EXEMPT = "auth.lockout.exempt_networks", SettingType::Networks { max: 4096 }, "\"\"", since 5;
     /// Maximum number of wrong passwords per account that are forwarded to its directory within
     /// `auth.upstream.seconds`. Keep this below the directory's own lockout threshold.

@@ -30,9 +30,11 @@ use crate::{
 };
 
 /// Returns whether NTLM is available on a connection. It requires TLS, a client address in the
-/// configured networks, and either local NT hashes or a domain membership.
+/// configured networks, and either local NT hashes or a domain membership. Its exchange belongs to
+/// a connection, so it cannot be used on one that a proxy shares between clients.
 pub(crate) fn is_offered(inner: &AuthState, origin: &LoginOrigin) -> bool {
     origin.tls
+        && !origin.is_forwarded
         && contains(&inner.directory.text(key::NTLM_NETWORKS), origin.address)
         && (inner.directory.flag(key::NTLM_LOCAL_HASHES) || inner.domain.names().is_some())
 }

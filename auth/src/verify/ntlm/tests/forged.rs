@@ -133,6 +133,7 @@ async fn ntlm_is_offered_only_over_tls_to_configured_networks() {
     };
     assert!(offered(&from([192, 0, 2, 200])));
     assert!(!offered(&from([198, 51, 100, 1])));
+    assert!(!offered(&LoginOrigin { is_forwarded: true, ..from([192, 0, 2, 200]) }));
     assert!(!offered(&LoginOrigin::new(Service::Imap, IpAddr::from([192, 0, 2, 1]))));
     assert!(!offered(&tls_origin(Service::Ldap)));
     assert!(auth.offered_mechanisms(&tls_origin(Service::Ldap)).contains(&"GSS-SPNEGO"));
