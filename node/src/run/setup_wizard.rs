@@ -57,6 +57,7 @@ pub(super) async fn run(
             tls: Some(tls.clone()),
             limiter: ConnectionLimiter::new(),
             limits: Arc::new(|| SETUP_LIMITS),
+            is_reverse_proxy: Arc::new(|_| false),
         };
         tasks.spawn(posthouse_http::serve(listener, options, router, stop_wizard.clone()));
     }

@@ -56,6 +56,7 @@ async fn main() {
         tls: Some(tls),
         limiter: ConnectionLimiter::new(),
         limits: Arc::new(|| ConnectionLimits { total: 1000, per_address: 1000 }),
+        is_reverse_proxy: Arc::new(|_| false),
     };
     let stop = CancellationToken::new();
     let signal = stop.clone();

@@ -7,12 +7,15 @@ pub mod http;
 mod listener;
 pub mod oauth;
 pub mod percent;
+mod proxy_header;
 pub mod tls;
 pub mod xml;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-pub use listener::Listener;
+pub use listener::{ClientSocket, Endpoints, ListenSocket, Listener, Route};
+#[doc(hidden)]
+pub use proxy_header::fuzz_proxy_header;
 
 /// A bidirectional byte stream, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}

@@ -9,6 +9,7 @@
 mod assets;
 mod autodiscover;
 mod dav;
+mod forwarded;
 pub mod headers;
 mod idle_timeout;
 mod kdc_proxy;
@@ -25,6 +26,8 @@ mod ui_routing;
 pub use assets::{StaticFile, WebUi};
 pub use autodiscover::{ClientSettings, autodiscover_router};
 pub use dav::with_dav;
+#[doc(hidden)]
+pub use forwarded::fuzz_forwarded_for;
 pub use kdc_proxy::kdc_proxy_router;
 pub use layers::{UPLOAD_READ_TIMEOUT, with_request_limits, with_response_layers};
 pub use mta_sts::mta_sts_router;

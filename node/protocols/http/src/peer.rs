@@ -10,8 +10,18 @@ use axum::{extract::FromRequestParts, http::request::Parts};
 use parking_lot::Mutex;
 use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, TlsSessionInfo};
 use posthouse_directory::AccountId;
+use posthouse_net::{Endpoints, Route};
 
 use crate::negotiate::Negotiation;
+
+/// The kind of proxy through which a request arrived.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Proxy {
+    /// A proxy that relays the client's own connection with the PROXY protocol.
+    Tcp,
+    /// A reverse proxy that terminates TLS and reports the client in X-Forwarded-For.
+    Http,
+}
 
 /// The connection on which a request arrived. Every request carries it as an extension.
 #[derive(Clone)]
@@ -26,16 +36,36 @@ pub struct Peer {
     pub negotiation: Arc<Mutex<Option<Negotiation>>>,
     /// The connection's permit from the connection limiter.
     permit: Option<Arc<Mutex<ConnectionPermit>>>,
+    proxy: Option<Proxy>,
 }
 
 impl Peer {
     pub fn new(remote: SocketAddr, local: SocketAddr, tls: Option<TlsSessionInfo>) -> Self {
-        Self { remote, local, tls, negotiation: Arc::default(), permit: None }
+        Self { remote, local, tls, negotiation: Arc::default(), permit: None, proxy: None }
     }
 
-    /// Attaches the permit from the connection limiter.
-    pub(crate) fn with_permit(self, permit: Arc<Mutex<ConnectionPermit>>) -> Self {
-        Self { permit: Some(permit), ..self }
+    /// Describes an accepted connection, which holds `permit` from the connection limiter.
+    pub(crate) fn from_connection(
+        endpoints: Endpoints,
+        tls: Option<TlsSessionInfo>,
+        permit: Arc<Mutex<ConnectionPermit>>,
+    ) -> Self {
+        let proxy = (endpoints.route != Route::Direct).then_some(Proxy::Tcp);
+        Self { permit: Some(permit), proxy, ..Self::new(endpoints.remote, endpoints.local, tls) }
+    }
+
+    /// Describes one request that a reverse proxy has forwarded for `client`. The connection is the
+    /// proxy's and serves many clients, so the request gets nothing that belongs to it: no
+    /// negotiation, channel binding, client certificate or permit.
+    pub fn forwarded_for(&self, client: SocketAddr) -> Self {
+        let tls = self.tls.as_ref().map(|_| TlsSessionInfo::default());
+        Self { proxy: Some(Proxy::Http), ..Self::new(client, self.local, tls) }
+    }
+
+    /// Returns whether a trusted reverse proxy forwarded the request. An authentication exchange
+    /// then cannot span requests.
+    pub fn is_forwarded(&self) -> bool {
+        self.proxy == Some(Proxy::Http)
     }
 
     /// Counts the connection towards the limit of `user`. A user who already has `per_user`
@@ -58,11 +88,12 @@ impl Peer {
         self.remote.ip().to_canonical()
     }
 
-    /// Returns whether the client is a process on this machine.
+    /// Returns whether the client is a process on this machine. A client behind a proxy never is,
+    /// whatever address the proxy reports.
     pub fn is_local(&self) -> bool {
         let address = self.address();
-        address.is_loopback()
-            || (!address.is_unspecified() && address == self.local.ip().to_canonical())
+        let is_own = !address.is_unspecified() && address == self.local.ip().to_canonical();
+        self.proxy.is_none() && (address.is_loopback() || is_own)
     }
 
     /// Describes the connection for the authenticator.
@@ -71,8 +102,9 @@ impl Peer {
     }
 
     pub fn origin_for(&self, service: Service) -> LoginOrigin {
-        LoginOrigin::from_connection(service, self.address(), self.tls.as_ref())
-            .with_local_address(Some(self.local.ip()))
+        let mut origin = LoginOrigin::from_connection(service, self.address(), self.tls.as_ref());
+        origin.is_forwarded = self.is_forwarded();
+        origin.with_local_address(Some(self.local.ip()))
     }
 }
 
@@ -81,5 +113,43 @@ impl<S: Send + Sync> FromRequestParts<S> for Peer {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
         Ok(parts.extensions.get::<Self>().cloned().unwrap_or_else(Self::unknown))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_auth::ConnectionLimiter;
+
+    use super::*;
+
+    fn loopback_peer(route: Route) -> Peer {
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 443));
+        let permit = ConnectionLimiter::new().try_acquire(address.ip(), 1, 1).unwrap();
+        let binding = Some(vec![1]);
+        let tls =
+            TlsSessionInfo { end_point: binding.clone(), exporter: binding, certificate: None };
+        let endpoints = Endpoints { remote: address, local: address, route };
+        Peer::from_connection(endpoints, Some(tls), Arc::new(Mutex::new(permit)))
+    }
+
+    #[test]
+    fn client_behind_a_proxy_is_never_local() {
+        let direct = loopback_peer(Route::Direct);
+        assert!(direct.is_local());
+        assert!(!direct.forwarded_for(direct.remote).is_local());
+        assert!(!loopback_peer(Route::Proxied).is_local());
+        assert!(!loopback_peer(Route::HealthCheck).is_local());
+    }
+
+    #[test]
+    fn forwarded_request_shares_no_state_with_its_connection() {
+        let connection = loopback_peer(Route::Proxied);
+        assert!(!connection.is_forwarded() && connection.origin().channel_binding.is_some());
+        let request = connection.forwarded_for(SocketAddr::from(([192, 0, 2, 7], 0)));
+        assert!(!Arc::ptr_eq(&request.negotiation, &connection.negotiation));
+        assert!(request.permit.is_none());
+        let origin = request.origin();
+        assert!(origin.tls && origin.is_forwarded);
+        assert_eq!((origin.channel_binding, origin.exporter), (None, None));
     }
 }

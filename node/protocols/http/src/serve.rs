@@ -1,6 +1,11 @@
 //! Accepts connections, with TLS, limits and graceful shutdown.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use axum::{
     Router,
@@ -17,17 +22,16 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use parking_lot::Mutex;
-use posthouse_auth::{ConnectionLimiter, ConnectionPermit, ServerTls};
-use posthouse_net::Listener;
+use posthouse_auth::{ConnectionLimiter, ConnectionPermit, ServerTls, TlsSessionInfo};
+use posthouse_net::{ClientSocket, Endpoints, ListenSocket, Listener};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::{TcpListener, TcpStream},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use crate::{Peer, idle_timeout::TimeoutStream};
+use crate::{Peer, forwarded::forwarded_client, idle_timeout::TimeoutStream};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for receiving the request headers, including idle time before them.
@@ -67,23 +71,26 @@ pub struct ServeOptions {
     /// Returns the current limits. It is called for every connection, so that changed settings take
     /// effect immediately.
     pub limits: Arc<dyn Fn() -> ConnectionLimits + Send + Sync>,
+    /// Returns whether an address belongs to a reverse proxy whose X-Forwarded-For header is
+    /// trusted. It is called for every request.
+    pub is_reverse_proxy: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
 }
 
 /// Serves `router` on `listener` until `stop` is cancelled. It then stops accepting connections and
 /// gives requests in progress a few seconds to finish.
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<ListenSocket>,
     options: ServeOptions,
     router: Router,
     stop: CancellationToken,
 ) -> io::Result<()> {
-    let local = listener.local_addr()?;
     let router = router.layer(from_fn(limit_header_size));
-    let listener = Listener { socket: listener, protocol: "HTTP", shutdown_timeout: DRAIN_TIMEOUT };
-    let handler = |stream: TcpStream, remote| {
+    let listener =
+        Listener { socket: listener.into(), protocol: "HTTP", shutdown_timeout: DRAIN_TIMEOUT };
+    let handler = |stream: ClientSocket, remote| {
         let connection = admit(&options, remote).map(|permit| Connection {
-            remote,
-            local: stream.local_addr().unwrap_or(local),
+            endpoints: stream.endpoints(),
+            is_reverse_proxy: options.is_reverse_proxy.clone(),
             tls: options.tls.clone(),
             router: router.clone(),
             stop: stop.clone(),
@@ -101,7 +108,10 @@ pub async fn serve(
 
 fn admit(options: &ServeOptions, remote: SocketAddr) -> Option<ConnectionPermit> {
     let limits = (options.limits)();
-    match options.limiter.try_acquire(remote.ip(), limits.total, limits.per_address) {
+    // A reverse proxy holds the connections of all its clients.
+    let is_proxy = (options.is_reverse_proxy)(remote.ip().to_canonical());
+    let per_address = if is_proxy { limits.total } else { limits.per_address };
+    match options.limiter.try_acquire(remote.ip(), limits.total, per_address) {
         Ok(permit) => Some(permit),
         Err(refused) => {
             metrics::counter!("posthouse_http_refused_connections_total").increment(1);
@@ -112,8 +122,8 @@ fn admit(options: &ServeOptions, remote: SocketAddr) -> Option<ConnectionPermit>
 }
 
 struct Connection {
-    remote: SocketAddr,
-    local: SocketAddr,
+    endpoints: Endpoints,
+    is_reverse_proxy: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     tls: Option<ServerTls>,
     router: Router,
     stop: CancellationToken,
@@ -121,22 +131,17 @@ struct Connection {
 }
 
 impl Connection {
-    async fn run(self, stream: TcpStream) {
-        let Some(tls) = &self.tls else {
-            let peer = Peer::new(self.remote, self.local, None);
-            return self.serve_http(stream, peer).await;
-        };
-        match timeout(HANDSHAKE_TIMEOUT, tls.accept_web(stream, self.remote.ip())).await {
+    async fn run(self, stream: ClientSocket) {
+        let Some(tls) = &self.tls else { return self.serve_http(stream, None).await };
+        let remote = self.endpoints.remote;
+        match timeout(HANDSHAKE_TIMEOUT, tls.accept_web(stream, remote.ip())).await {
             Ok(Ok(None)) => {}
-            Ok(Ok(Some((stream, tls_info)))) => {
-                let peer = Peer::new(self.remote, self.local, Some(tls_info));
-                self.serve_http(stream, peer).await;
-            }
+            Ok(Ok(Some((stream, tls_info)))) => self.serve_http(stream, Some(tls_info)).await,
             Ok(Err(error)) => {
-                tracing::debug!(target: "debug", remote = %self.remote, %error, "TLS handshake failed");
+                tracing::debug!(target: "debug", %remote, %error, "TLS handshake failed");
             }
             Err(_) => {
-                tracing::debug!(target: "debug", remote = %self.remote, "TLS handshake timed out")
+                tracing::debug!(target: "debug", %remote, "TLS handshake timed out")
             }
         }
     }
@@ -144,12 +149,15 @@ impl Connection {
     async fn serve_http<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         &self,
         stream: S,
-        peer: Peer,
+        tls: Option<TlsSessionInfo>,
     ) {
-        let peer = peer.with_permit(self.permit.clone());
+        let (endpoints, is_reverse_proxy) = (self.endpoints, self.is_reverse_proxy.clone());
+        let peer = Peer::from_connection(endpoints, tls, self.permit.clone());
         let service = self.router.clone().map_request(move |request: Request<Incoming>| {
             let mut request = request.map(Body::new);
-            request.extensions_mut().insert(peer.clone());
+            let client = forwarded_client(endpoints, request.headers(), &*is_reverse_proxy);
+            let peer = client.map_or_else(|| peer.clone(), |client| peer.forwarded_for(client));
+            request.extensions_mut().insert(peer);
             request
         });
         let builder = builder();
@@ -166,7 +174,7 @@ impl Connection {
             }
         };
         if let Err(error) = result {
-            tracing::debug!(target: "debug", remote = %self.remote, %error, "HTTP connection closed with an error");
+            tracing::debug!(target: "debug", remote = %self.endpoints.remote, %error, "HTTP connection closed with an error");
         }
     }
 }

@@ -14,12 +14,9 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::Environment;
 use posthouse_directory::{Directory, key};
-use posthouse_net::Listener;
+use posthouse_net::{ClientSocket, ListenSocket, Listener};
 use posthouse_store::Stores;
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::Semaphore,
-};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::codec::limits;
@@ -95,20 +92,20 @@ impl ImapContext {
 /// Accepts connections until `stop` is cancelled. Every client then receives BYE, and the function
 /// waits briefly for the connections to close.
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<ListenSocket>,
     mode: TlsMode,
     context: Arc<ImapContext>,
     stop: CancellationToken,
 ) {
     let listener =
-        Listener { socket: listener, protocol: "IMAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        Listener { socket: listener.into(), protocol: "IMAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
     let handler =
         |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
     listener.run(&stop, handler).await;
 }
 
 async fn handle_connection(
-    stream: TcpStream,
+    stream: ClientSocket,
     peer: SocketAddr,
     mode: TlsMode,
     context: Arc<ImapContext>,

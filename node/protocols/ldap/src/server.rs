@@ -12,9 +12,8 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::{Authenticator, ConnectionLimiter, ConnectionPermit, ServerTls};
 use posthouse_directory::{Directory, key};
-use posthouse_net::Listener;
+use posthouse_net::{ListenSocket, Listener};
 use posthouse_store::Stores;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -135,13 +134,13 @@ impl LdapContext {
 /// Serves a listener until `stop` is cancelled, then sends its clients a notice of disconnection
 /// and returns.
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<ListenSocket>,
     mode: ListenerMode,
     context: Arc<LdapContext>,
     stop: CancellationToken,
 ) {
     let listener =
-        Listener { socket: listener, protocol: "LDAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        Listener { socket: listener.into(), protocol: "LDAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
     let handler = |socket, peer| {
         let permit = admit(&context, peer);
         let (context, stop) = (context.clone(), stop.clone());

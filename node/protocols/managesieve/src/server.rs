@@ -12,10 +12,9 @@ use posthouse_auth::{
 };
 use posthouse_directory::{Actor, Change, Directory, key};
 use posthouse_filter::rules::{extensions, scripts};
-use posthouse_net::{Listener, Stream};
+use posthouse_net::{ClientSocket, ListenSocket, Listener, Stream};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
@@ -68,12 +67,15 @@ struct ManageSieveConnection {
 
 /// Accepts connections until `stop` is cancelled.
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<ListenSocket>,
     context: Arc<ManageSieveContext>,
     stop: CancellationToken,
 ) {
-    let listener =
-        Listener { socket: listener, protocol: "ManageSieve", shutdown_timeout: SHUTDOWN_TIMEOUT };
+    let listener = Listener {
+        socket: listener.into(),
+        protocol: "ManageSieve",
+        shutdown_timeout: SHUTDOWN_TIMEOUT,
+    };
     let handler = |stream, peer: SocketAddr| {
         let registered = context.auth.register_connection("ManageSieve", peer, &stop);
         let stop = registered.stop_token();
@@ -84,7 +86,7 @@ pub async fn serve(
 }
 
 async fn handle_connection(
-    stream: TcpStream,
+    stream: ClientSocket,
     address: IpAddr,
     context: Arc<ManageSieveContext>,
     registered: RegisteredConnection,
@@ -99,7 +101,7 @@ async fn handle_connection(
         }
     };
     metrics::counter!("posthouse_managesieve_connections_total").increment(1);
-    let local = stream.local_addr().ok().map(|local| local.ip());
+    let local = Some(stream.endpoints().local.ip());
     let mut connection = ManageSieveConnection {
         context,
         io: Some(Box::new(stream)),

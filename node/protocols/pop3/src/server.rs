@@ -12,12 +12,9 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::Environment;
 use posthouse_directory::{Directory, key};
-use posthouse_net::Listener;
+use posthouse_net::{ClientSocket, ListenSocket, Listener};
 use posthouse_store::Stores;
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::Semaphore,
-};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::codec::limits;
@@ -83,20 +80,20 @@ impl Pop3Context {
 
 /// Accepts connections until `stop` is cancelled, then waits briefly for them to close.
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<ListenSocket>,
     mode: TlsMode,
     context: Arc<Pop3Context>,
     stop: CancellationToken,
 ) {
     let listener =
-        Listener { socket: listener, protocol: "POP3", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        Listener { socket: listener.into(), protocol: "POP3", shutdown_timeout: SHUTDOWN_TIMEOUT };
     let handler =
         |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
     listener.run(&stop, handler).await;
 }
 
 async fn handle_connection(
-    stream: TcpStream,
+    stream: ClientSocket,
     peer: SocketAddr,
     mode: TlsMode,
     context: Arc<Pop3Context>,

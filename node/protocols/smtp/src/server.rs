@@ -10,9 +10,8 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use posthouse_auth::{ConnectionLimitError, ConnectionLimiter};
 use posthouse_directory::key;
 use posthouse_mta::Mta;
-use posthouse_net::Listener;
+use posthouse_net::{ClientSocket, ListenSocket, Listener};
 use posthouse_smtp_proto::Reply;
-use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
 use crate::session::ListenerMode;
@@ -74,14 +73,14 @@ const SHUTDOWN_GRACE: Duration = Duration::from_secs(10);
 
 /// Serves connections until `stop` is cancelled, and returns when the last connection has ended.
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<ListenSocket>,
     mode: ListenerMode,
     context: Arc<SmtpContext>,
     stop: CancellationToken,
 ) {
     let limiter = ConnectionLimiter::new();
     let listener =
-        Listener { socket: listener, protocol: "SMTP", shutdown_timeout: SHUTDOWN_GRACE };
+        Listener { socket: listener.into(), protocol: "SMTP", shutdown_timeout: SHUTDOWN_GRACE };
     let handler = |stream, peer: SocketAddr| {
         let address = peer.ip().to_canonical();
         let limit = |name| context.mta.directory().integer(name);
@@ -108,7 +107,7 @@ pub async fn serve(
 impl SmtpContext {
     async fn reject_connection(
         &self,
-        stream: TcpStream,
+        stream: ClientSocket,
         mode: ListenerMode,
         limiter: &ConnectionLimiter,
         refused: ConnectionLimitError,

@@ -16,6 +16,10 @@ impl BoundPorts {
         *self.0.lock() = bound.to_vec();
     }
 
+    pub(super) fn contains(&self, port: Port) -> bool {
+        self.0.lock().iter().any(|(bound, _)| *bound == port)
+    }
+
     /// Returns the status of all services, including those that are turned off.
     pub(super) fn services(&self, unbound: &[UnboundPort]) -> Vec<ServiceStatus> {
         let bound = self.0.lock();

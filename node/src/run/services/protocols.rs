@@ -7,10 +7,11 @@ use posthouse_auth::{ConnectionLimiter, ServerTls};
 use posthouse_datadir::Port;
 use posthouse_directory::{Directory, key};
 use posthouse_http::{ConnectionLimits, ServeOptions};
+use posthouse_net::{Endpoints, ListenSocket};
 use posthouse_provisioning::NodeState;
 use tokio::net::TcpListener;
 
-use super::{NodeResources, components::ServiceComponents, http};
+use super::{NodeResources, components::ServiceComponents, http, port_status::BoundPorts};
 use crate::run::tasks::ServiceTasks;
 
 /// Where users can obtain the source code (AGPL-3.0 §13). The web UI links to it.
@@ -26,6 +27,7 @@ pub(super) struct ProtocolServers {
     http: axum::Router,
     plain_http: axum::Router,
     http_limiter: ConnectionLimiter,
+    bound: BoundPorts,
     directory: Directory,
     https_port: u16,
     tls: ServerTls,
@@ -87,6 +89,7 @@ impl ProtocolServers {
             http: http::router(node, components)?,
             plain_http: http::plain_router(node, https_port),
             http_limiter: ConnectionLimiter::new(),
+            bound: components.bound.clone(),
             directory,
             https_port,
             tls,
@@ -96,6 +99,7 @@ impl ProtocolServers {
     /// Serves the protocol of `port` on `listener`.
     pub(super) fn start(&self, port: Port, listener: TcpListener, tasks: &mut ServiceTasks) {
         let stop = tasks.stop.clone();
+        let listener = self.with_trusted_proxies(port, listener);
         match port {
             Port::Smtp | Port::Submission | Port::Submissions => {
                 use posthouse_smtp::session::ListenerMode;
@@ -145,12 +149,32 @@ impl ProtocolServers {
         }
     }
 
+    /// Applies the PROXY protocol settings to a listener. The command line is exempt from them, so
+    /// that it can always correct them.
+    fn with_trusted_proxies(&self, port: Port, socket: TcpListener) -> ListenSocket {
+        let (directory, bound) = (self.directory.clone(), self.bound.clone());
+        // The command line uses the HTTPS port only if the admin port is unavailable.
+        let serves_command_line =
+            move || port == Port::Admin || (port == Port::Https && !bound.contains(Port::Admin));
+        let requires_header = move |direct: Endpoints| {
+            directory.requires_proxy_header(port.name(), direct.remote.ip())
+                && !(direct.is_from_localhost() && serves_command_line())
+        };
+        ListenSocket { socket, requires_proxy_header: Box::new(requires_header) }
+    }
+
     fn http_options(&self, tls: Option<ServerTls>) -> ServeOptions {
         let directory = self.directory.clone();
         let limits = move || ConnectionLimits {
             total: directory.integer(key::SESSIONS_TOTAL),
             per_address: directory.integer(key::SESSIONS_PER_ADDRESS),
         };
-        ServeOptions { tls, limiter: self.http_limiter.clone(), limits: Arc::new(limits) }
+        let directory = self.directory.clone();
+        ServeOptions {
+            tls,
+            limiter: self.http_limiter.clone(),
+            limits: Arc::new(limits),
+            is_reverse_proxy: Arc::new(move |address| directory.trusts_forwarded_for(address)),
+        }
     }
 }

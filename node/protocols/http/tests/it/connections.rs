@@ -37,6 +37,7 @@ async fn start(router: Router, per_address: u64) -> Server {
         tls: None,
         limiter: ConnectionLimiter::new(),
         limits: Arc::new(move || ConnectionLimits { total: 100, per_address }),
+        is_reverse_proxy: Arc::new(|_| false),
     };
     let task = tokio::spawn(serve(listener, options, router, stop.clone()));
     Server { port, stop, task }

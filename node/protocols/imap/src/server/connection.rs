@@ -6,8 +6,8 @@ use posthouse_auth::{
     ConnectionPermit, LoginOrigin, RegisteredConnection, Service, SessionEndReason, SessionWatch,
 };
 use posthouse_directory::{Share, key};
+use posthouse_net::ClientSocket;
 use tokio::{
-    net::TcpStream,
     sync::OwnedSemaphorePermit,
     time::{Instant, timeout},
 };
@@ -46,14 +46,14 @@ pub(super) struct ImapConnection {
 impl ImapConnection {
     /// Sets up an accepted connection, including the handshake for implicit TLS.
     pub(super) async fn open(
-        stream: TcpStream,
+        stream: ClientSocket,
         address: IpAddr,
         mode: TlsMode,
         context: Arc<ImapContext>,
         permit: ConnectionPermit,
         registered: RegisteredConnection,
     ) -> Option<Self> {
-        let local = stream.local_addr().ok().map(|local| local.ip());
+        let local = Some(stream.endpoints().local.ip());
         let mut transport = Transport::new(stream, context.timeouts);
         let mut origin = LoginOrigin::new(Service::Imap, address).with_local_address(local);
         if mode == TlsMode::Implicit {

@@ -14,9 +14,9 @@ use posthouse_auth::{
     SessionWatch, Step, TlsSessionInfo,
 };
 use posthouse_directory::key;
+use posthouse_net::ClientSocket;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     sync::mpsc,
     time::{Instant, timeout},
 };
@@ -124,8 +124,8 @@ impl Connection {
         }
     }
 
-    pub(super) async fn run(mut self, socket: TcpStream, mode: ListenerMode) -> CloseReason {
-        self.local = socket.local_addr().ok().map(|local| local.ip());
+    pub(super) async fn run(mut self, socket: ClientSocket, mode: ListenerMode) -> CloseReason {
+        self.local = Some(socket.endpoints().local.ip());
         let mut stream = ClientStream::Plain(socket);
         if mode == ListenerMode::ImplicitTls {
             stream = match self.handshake(stream).await {

@@ -7,15 +7,13 @@ use std::{
 };
 
 use posthouse_auth::{ServerTls, TlsSessionInfo};
-use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::TcpStream,
-};
+use posthouse_net::ClientSocket;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
 pub(super) enum ClientStream {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
+    Plain(ClientSocket),
+    Tls(Box<TlsStream<ClientSocket>>),
 }
 
 impl ClientStream {
@@ -23,7 +21,7 @@ impl ClientStream {
     pub(super) async fn start_tls(self, tls: &ServerTls) -> io::Result<(Self, TlsSessionInfo)> {
         match self {
             Self::Plain(socket) => {
-                let from = socket.peer_addr()?.ip();
+                let from = socket.endpoints().remote.ip();
                 let (stream, facts) = tls.accept(socket, from).await?;
                 Ok((Self::Tls(Box::new(stream)), facts))
             }

@@ -7,10 +7,8 @@ use posthouse_auth::{
     ConnectionPermit, LoginOrigin, RegisteredConnection, Service, SessionEndReason, SessionWatch,
 };
 use posthouse_directory::{AccountId, key};
-use tokio::{
-    net::TcpStream,
-    time::{Instant, sleep_until},
-};
+use posthouse_net::ClientSocket;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -69,14 +67,14 @@ pub(super) struct Pop3Connection {
 impl Pop3Connection {
     /// Sets up an accepted connection, including the handshake for implicit TLS.
     pub(super) async fn open(
-        stream: TcpStream,
+        stream: ClientSocket,
         address: IpAddr,
         mode: TlsMode,
         context: Arc<Pop3Context>,
         permit: ConnectionPermit,
         registered: RegisteredConnection,
     ) -> Option<Self> {
-        let local = stream.local_addr().ok().map(|local| local.ip());
+        let local = Some(stream.endpoints().local.ip());
         let transport = Transport::new(stream, context.timeouts);
         let origin = LoginOrigin::new(Service::Pop3, address).with_local_address(local);
         let mut connection = Self {

@@ -9,11 +9,10 @@ use posthouse_auth::{
 };
 use posthouse_directory::key;
 use posthouse_mta::{Accepted, Peer, SenderKind};
-use posthouse_net::Stream;
+use posthouse_net::{ClientSocket, Endpoints, Route, Stream};
 use posthouse_smtp_proto::{Rejection, Reply};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     time::{Instant, timeout},
 };
 use tokio_util::sync::CancellationToken;
@@ -51,19 +50,24 @@ struct SecuredStream {
 
 /// Serves a connection until it ends. An error affects only this connection.
 pub(super) async fn run(
-    socket: TcpStream,
+    socket: ClientSocket,
     mode: ListenerMode,
     context: Arc<SmtpContext>,
     permit: ConnectionPermit,
     registered: RegisteredConnection,
 ) {
     let stop = registered.stop_token();
-    let Ok(address) = socket.peer_addr().map(|peer| peer.ip().to_canonical()) else { return };
-    let local = socket.local_addr().ok().map(|local| local.ip().to_canonical());
+    let Endpoints { remote, local, route } = socket.endpoints();
+    let (address, local) = (remote.ip().to_canonical(), Some(local.ip().to_canonical()));
     let mut stream: Box<dyn Stream> = Box::new(socket);
     let (mut tls, mut facts) = (None, None);
     if mode == ListenerMode::SubmissionTls {
-        let Ok(secured) = handshake(stream, &context, address).await else { return };
+        let secured = match handshake(stream, &context, address).await {
+            Ok(secured) => secured,
+            // A TCP health check closes the connection without a handshake.
+            Err(_) if route == Route::HealthCheck => return,
+            Err(error) => return log_handshake_failure(address, &error),
+        };
         (stream, tls, facts) = (secured.stream, Some(secured.description), Some(secured.info));
         registered.set_tls();
     }
@@ -119,9 +123,11 @@ async fn handshake(
 ) -> io::Result<SecuredStream> {
     let accept = accept_tls(stream, context.mta.tls(), address);
     let result = timeout(context.timeouts.handshake, accept).await.map_err(io::Error::from);
-    result.flatten().inspect_err(|error| {
-        tracing::info!(target: "security", from = %address, ?error, "TLS handshake failed");
-    })
+    result.flatten()
+}
+
+fn log_handshake_failure(address: IpAddr, error: &io::Error) {
+    tracing::info!(target: "security", from = %address, ?error, "TLS handshake failed");
 }
 
 impl SmtpConnection {
@@ -258,7 +264,9 @@ impl SmtpConnection {
 
     async fn start_tls(&mut self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         let SecuredStream { stream, description, info } =
-            handshake(stream, &self.context, self.peer.address).await?;
+            handshake(stream, &self.context, self.peer.address)
+                .await
+                .inspect_err(|error| log_handshake_failure(self.peer.address, error))?;
         (self.peer.tls, self.tls) = (Some(description), Some(info));
         self.sasl.cancel();
         self.auth_watch = None;
