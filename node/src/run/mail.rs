@@ -135,6 +135,10 @@ impl MailControl for MailService {
         self.verified.lock().contains(&domain)
     }
 
+    fn hidden_proxies(&self) -> Vec<std::net::IpAddr> {
+        self.mta.hidden_proxies()
+    }
+
     fn mx_hosts(&self, domain: String) -> BoxFuture<Option<Vec<String>>> {
         let mta = self.mta.clone();
         Box::pin(async move { mta.mx_hosts(&domain).await })

@@ -67,6 +67,7 @@ mod support_bundle;
 mod templates;
 mod time_ranges;
 mod tls;
+mod trusted_proxies;
 mod updates;
 mod user_patch;
 mod user_state;

@@ -8,6 +8,7 @@ mod etrn;
 mod events;
 pub(crate) mod filter;
 mod harvest;
+mod hidden_proxies;
 mod invitation_limits;
 mod mail;
 mod networks;
@@ -56,6 +57,7 @@ pub struct Mta {
     env: Environment,
     filter_timeout: Duration,
     harvest_guard: HarvestGuard,
+    sender_domains: hidden_proxies::SenderDomains,
     /// The resolver for filtering inbound mail. If it is `None`, the DNS-based checks are skipped.
     resolver: Option<Resolver>,
     filter: Arc<FilterState>,
@@ -87,6 +89,7 @@ impl Mta {
             env,
             filter_timeout: FILTER_TIMEOUT,
             harvest_guard: HarvestGuard::default(),
+            sender_domains: hidden_proxies::SenderDomains::default(),
             resolver: None,
             filter: Arc::default(),
             outbound_limiter,

@@ -83,6 +83,7 @@ async fn set_setting(
         super::networks::check(&context, list).map_err(|problem| problem.field("value"))?;
         admin_networks::check_new_list(&context.directory, &caller, list)?;
     }
+    super::trusted_proxies::check_setting(&context, &caller, spec.name, input.value.as_str())?;
     let change = Change::Set(SettingChange { name: spec.name.to_owned(), value });
     context.directory.change(caller.actor.clone(), change).await?;
     if spec.name == key::ACME && context.directory.flag(key::ACME) {

@@ -200,6 +200,7 @@ fn findings(
     }
     problems.extend(tls::problems(context));
     problems.extend(super::client_host_name::problems(context));
+    problems.extend(super::trusted_proxies::problems(context));
     problems.sort_by_key(|problem| !problem.grave);
     problems
 }

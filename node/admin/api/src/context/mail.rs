@@ -18,6 +18,8 @@ pub trait MailControl: Send + Sync {
     fn missing_records(&self) -> Vec<String>;
     /// Returns whether the last check found all required records of the domain to be correct.
     fn has_verified_records(&self, domain: DomainId) -> bool;
+    /// Returns the private addresses that deliver mail for many external domains to this node.
+    fn hidden_proxies(&self) -> Vec<std::net::IpAddr>;
     /// Looks up the MX hosts of a domain. Returns `None` if the lookup fails.
     fn mx_hosts(&self, domain: String) -> BoxFuture<Option<Vec<String>>>;
     /// Authenticates at a relay host and checks whether it accepts the recipient. No mail is sent.
@@ -57,6 +59,10 @@ impl MailControl for NoMail {
 
     fn has_verified_records(&self, _: DomainId) -> bool {
         false
+    }
+
+    fn hidden_proxies(&self) -> Vec<std::net::IpAddr> {
+        Vec::new()
     }
 
     fn mx_hosts(&self, _: String) -> BoxFuture<Option<Vec<String>>> {

@@ -59,7 +59,10 @@ impl Mta {
     }
 
     fn after_acceptance(&self, mail: InboundMail<'_>) {
-        let Some(user) = mail.user else { return self.harvest_guard.reset(mail.peer.address) };
+        let Some(user) = mail.user else {
+            self.record_sender_domain(&mail);
+            return self.harvest_guard.reset(mail.peer.address);
+        };
         self.train_on_outbound(user, mail.external, &mail.transaction);
         let was_sent =
             mail.submission.is_none_or(|submission| submission.was_sent_now(mail.delivery));
