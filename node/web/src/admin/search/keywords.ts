@@ -69,6 +69,8 @@ const KEYWORDS: Record<string, string> = {
   "filter.scanners": "antivirus, virus scanner, ClamAV, clamd, Virenscanner, Virenschutz",
   "log.syslog": "syslog, SIEM",
   "mailbox.quota_bytes": "quota, mailbox size, storage limit, Kontingent, Postfachgröße, Speicherlimit",
+  "proxy.forwarded_networks": "reverse proxy, X-Forwarded-For, nginx, WAF, SSL offloading",
+  "proxy.protocol_networks": "load balancer, PROXY protocol, HAProxy, Lastverteilung",
   "queue.give_up_hours": "message expiration, Nachrichtenablauf",
   "smtp.max_message_bytes": "message size, message size limit, attachment size, Nachrichtengröße, Anhangsgröße",
   "smtp.outside_recipients_hourly": "rate limit, throttling, sending limit, Sendelimit, Drosselung",

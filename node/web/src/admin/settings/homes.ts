@@ -115,7 +115,7 @@ export const SECTIONS: Section[] = [
     "auth.lockout.account_failures": [t("Account lockout threshold"), t("An account is locked out after this many failed sign-in attempts.")],
     "auth.lockout.address_failures": [t("IP address lockout threshold"), t("An IP address is locked out after this many failed sign-in attempts.")],
     "auth.lockout.seconds": [t("Lockout duration"), t("Failed attempts are counted over a period of the same length.")],
-    "auth.lockout.exempt_networks": [t("Networks exempt from lockout"), t("Their IP addresses are never locked out. Use this for proxies and third-party webmail servers.")],
+    "auth.lockout.exempt_networks": [t("Networks exempt from lockout"), t("Their IP addresses are never locked out. Use this for NAT gateways and third-party webmail servers. Trusted proxies are always exempt.")],
   } },
   { at: "/passwords", title: t("Mail clients"), settings: {
     "auth.totp.app_passwords_only": [t("Require app passwords with two-factor authentication"), t("Users with two-factor authentication then need an app password or a Kerberos ticket everywhere except in webmail and the admin console.")],
@@ -130,6 +130,11 @@ export const SECTIONS: Section[] = [
   { at: "/services", title: t("Client access"), settings: {
     "clients.host_name": [t("Client host name"), t("Enter a name that reaches the cluster as a whole, and create it in DNS. If it is empty, each node gives clients its own host name, and they cannot fail over.")],
     "http.public_url": [t("Public URL"), t("This URL is used for webmail, CalDAV and CardDAV. Enter it only if it differs from the client host name and the HTTPS port, for example behind a reverse proxy.")],
+  } },
+  { at: "/services", title: t("Load balancers and reverse proxies"), settings: {
+    "proxy.protocol_networks": [t("Load balancers that send the PROXY protocol"), t("Connections from these addresses must begin with a header of version 2 (send-proxy-v2 in HAProxy). List only proxies, because they can claim any client address.")],
+    "proxy.protocol_services": [t("Services that receive the PROXY protocol"), t("The load balancers must send the header to these services, and to no others. The service admin is the administration port.")],
+    "proxy.forwarded_networks": [t("Reverse proxies that send X-Forwarded-For"), t("Enter the HTTP proxies that terminate TLS. The header is ignored from all other addresses. NTLM is not available through these proxies.")],
   } },
   { at: "/cluster", title: t("Replication and mailbox moves"), settings: {
     "cluster.replicas": [t("Replicas per new store"), ""],

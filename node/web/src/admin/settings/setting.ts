@@ -47,6 +47,7 @@ const LIST_EXAMPLES: Record<string, string> = {
   "filter.traps": "trap@example.com",
   "filter.scanners": "clamd://host:3310",
   "attachments.exempt": "partner.example",
+  "proxy.protocol_services": "imaps",
   "hosts": "mail.example.com",
   "networks": "192.0.2.0/24",
   "domain_addresses": "192.0.2.7=branch.example",
