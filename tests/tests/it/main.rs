@@ -48,6 +48,7 @@ mod od_sources;
 mod od_user;
 mod package;
 mod pop3_clients;
+mod proxies;
 mod recoverable_items;
 mod recovery;
 mod remote_storage;
