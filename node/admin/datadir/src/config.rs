@@ -1,6 +1,10 @@
 //! `node.toml`, the per-node configuration. All other settings are replicated.
 
-use std::{fs, net::SocketAddr, path::Path};
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context, Result};
 use posthouse_cluster::LEVEL;
@@ -119,6 +123,10 @@ pub struct NodeConfig {
     /// The DNS server for MX lookups. The default is the system resolver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns: Option<SocketAddr>,
+    /// The Unix socket of the service that assigns floating addresses. The default is the socket
+    /// of the installed service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address_socket: Option<PathBuf>,
 }
 
 fn first_node() -> u64 {
@@ -141,6 +149,7 @@ impl Default for NodeConfig {
             max_level: None,
             trial_level: None,
             dns: None,
+            address_socket: None,
         }
     }
 }
