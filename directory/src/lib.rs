@@ -19,6 +19,7 @@ mod directory;
 mod document;
 mod entry;
 mod etrn;
+mod floating_address;
 mod index;
 mod leaver;
 mod machine;
@@ -61,6 +62,7 @@ pub use entry::{
     GroupView, ResourceView, UserView,
 };
 pub use etrn::EtrnServer;
+pub use floating_address::FloatingAddresses;
 pub use index::SyncConflict;
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use machine::{

@@ -27,7 +27,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         "Data protection",
         &["backup", "archive", "retention", "recoverable-items", "retained-mailbox", "export"],
     ),
-    ("Cluster", &["cluster", "join", "store"]),
+    ("Cluster", &["cluster", "floating-address", "join", "store"]),
     ("Monitoring", &["status", "check", "connection", "log", "audit", "support-bundle"]),
     (
         "System",

@@ -72,6 +72,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Networks => vec![json::<directory::NetworkGroup>("")],
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],
         DocumentSpace::EtrnServer => vec![json::<directory::EtrnServer>("")],
+        DocumentSpace::FloatingAddress => vec![json::<directory::FloatingAddresses>("")],
         DocumentSpace::Share => vec![json::<directory::ShareAccess>("")],
         DocumentSpace::RoomStore => vec![json::<directory::StoreId>("")],
         DocumentSpace::Subscription | DocumentSpace::NotSwitched => vec![json::<bool>("")],

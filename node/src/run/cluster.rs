@@ -8,6 +8,7 @@ mod ca;
 mod connections;
 mod controller;
 mod expiry;
+mod floating_address;
 mod group_state;
 mod join_approval;
 mod join_handler;
@@ -107,6 +108,7 @@ pub(super) struct Cluster {
     recovery: Mutex<recovery::RecoveryState>,
     moves: mailbox_moves::ActiveMoves,
     reseeding: reseed::ReseedingStores,
+    floating: floating_address::FloatingState,
     /// This node's synchronisers for external directories.
     sources: Arc<dyn SourceControl>,
     /// This node's message tracking log.
@@ -139,6 +141,7 @@ impl Cluster {
             recovery: Mutex::default(),
             moves: mailbox_moves::ActiveMoves::default(),
             reseeding: reseed::ReseedingStores::default(),
+            floating: floating_address::FloatingState::new(config, open.unbound.clone()),
             sources,
             tracking,
         };
@@ -161,6 +164,7 @@ impl Cluster {
         tasks.spawn_interruptible(controller::run(self.clone()));
         tasks.spawn_interruptible(expiry::run(self.clone()));
         tasks.spawn_interruptible(store_membership::run(self.clone()));
+        tasks.spawn_interruptible(floating_address::holder::run(self.clone()));
         tasks.spawn_interruptible(mailbox_moves::run(self.clone()));
         tasks.spawn_interruptible(mailbox_transfer::run(self.clone()));
         tasks.spawn_interruptible(archive::run(self.clone()));

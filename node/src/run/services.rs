@@ -61,7 +61,9 @@ pub(super) async fn run(
     listeners: Listeners,
     stop: CancellationToken,
 ) -> Result<ExitReason> {
-    let mut tasks = ServiceTasks::new(stop.clone());
+    // The services have their own token, because they outlive `stop` during the handover of the
+    // floating addresses.
+    let mut tasks = ServiceTasks::new(CancellationToken::new());
     let (training, pending) = TrainingQueue::new();
     let components = ServiceComponents::new(&node, training, stop.clone())?;
     let mut bound = local_addresses(&listeners)?;
@@ -84,7 +86,7 @@ pub(super) async fn run(
     }
     let NodeState { directory, stores, env, .. } = node.open.parts.clone();
     let context = TrainingContext { directory, stores, env };
-    tasks.spawn(bayes_training::run(context, pending, stop.clone()));
+    tasks.spawn(bayes_training::run(context, pending, tasks.stop.clone()));
     start_jobs(&node, &components, &mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");
     signals::notify_ready("serving");
@@ -109,12 +111,16 @@ pub(super) async fn run(
         }
     };
     stop.cancel();
+    components.cluster.hand_over_floating_addresses().await;
+    tasks.stop.cancel();
     let drained =
         timeout(DRAIN_TIMEOUT, async { while tasks.join_next().await.is_some() {} }).await;
     if drained.is_err() {
         tracing::warn!(target: "warning",
             "some connections were still open at the shutdown timeout and were closed");
     }
+    // A node without a successor has kept the addresses, so that its connections could drain.
+    components.cluster.release_floating_addresses().await;
     outcome
 }
 

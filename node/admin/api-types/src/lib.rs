@@ -21,6 +21,7 @@ mod diagnostics;
 mod domain_join;
 mod domains;
 mod etrn;
+mod floating_address;
 mod groups;
 mod imports;
 mod leavers;
@@ -92,6 +93,9 @@ pub use domain_join::{
 };
 pub use domains::{DomainInput, DomainView};
 pub use etrn::{EtrnServerInput, EtrnServerView};
+pub use floating_address::{
+    FailoverTest, FloatingAddressInput, FloatingAddressNode, FloatingAddressView,
+};
 pub use groups::{GroupInput, GroupPage, GroupView, MemberChange, Senders};
 pub use imports::{
     DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TABLE_TOO_LARGE,

@@ -25,6 +25,7 @@ mod domains;
 mod escalation;
 mod etrn;
 mod exports;
+mod floating_address;
 mod group_senders;
 mod groups;
 mod imports;

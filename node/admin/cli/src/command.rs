@@ -8,10 +8,10 @@ use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
     CliSession, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
-    connections, contacts, demo, directory, domains, etrn, export, groups, log, mail, migration,
-    networks_and_times, queue, recover, recoverable_items, relay, resolve, resources,
-    retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing, sources, status,
-    stores, support_bundle, templates, users,
+    connections, contacts, demo, directory, domains, etrn, export, floating_address, groups, log,
+    mail, migration, networks_and_times, queue, recover, recoverable_items, relay, resolve,
+    resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing, sources,
+    status, stores, support_bundle, templates, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -139,6 +139,9 @@ pub enum ApiCommand {
     /// Show the cluster status, and add, remove or replace nodes.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// Manage the floating IP address of a site, which moves to another node if its holder fails.
+    #[command(subcommand)]
+    FloatingAddress(floating_address::FloatingAddressCommand),
     /// Manage the stores of the cluster, and move mailboxes between them.
     #[command(subcommand)]
     Store(stores::StoreCommand),
@@ -212,6 +215,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
             recover::recover(&session()?, data, order).await
         }
         ApiCommand::Cluster(command) => cluster::cluster(&session()?, command).await,
+        ApiCommand::FloatingAddress(command) => floating_address::run(&session()?, command).await,
         ApiCommand::Store(command) => stores::store(&session()?, command).await,
         ApiCommand::Archive(command) => archive::archive(data, command, json).await,
         ApiCommand::Log(arguments) => log::log(&session()?, arguments).await,

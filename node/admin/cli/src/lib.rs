@@ -44,6 +44,7 @@ mod directory;
 mod domains;
 mod etrn;
 mod export;
+mod floating_address;
 mod groups;
 mod input_file;
 mod leavers;

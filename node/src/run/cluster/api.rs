@@ -1,11 +1,12 @@
 //! Implements the cluster operations of the admin API.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_api::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 use posthouse_api_types::{
     ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList, ConnectionSearch,
-    DisconnectOutcome, FailureList, InviteState, InviteView, MoveView, NewInvite,
+    DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView, InviteState, InviteView,
+    MoveView, NewInvite,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
@@ -181,6 +182,21 @@ impl ClusterControl for ClusterApi {
     fn failures(&self, name: Option<String>, limit: usize) -> BoxFuture<FailureList> {
         let cluster = self.0.clone();
         Box::pin(async move { cluster.peer_login_failures(name, limit).await })
+    }
+
+    fn floating_addresses(&self) -> BoxFuture<Vec<FloatingAddressView>> {
+        let cluster = self.0.clone();
+        Box::pin(async move { cluster.floating_address_views().await })
+    }
+
+    fn probe_floating_addresses(&self, site: String, addresses: Vec<IpAddr>) -> ClusterResult<()> {
+        let cluster = self.0.clone();
+        Box::pin(async move { cluster.probe_site(&site, addresses).await })
+    }
+
+    fn start_failover_test(&self, holder: u64) -> ClusterResult<FailoverTest> {
+        let cluster = self.0.clone();
+        Box::pin(async move { cluster.request_failover_test(holder).await })
     }
 
     fn invite(

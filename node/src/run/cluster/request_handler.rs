@@ -43,6 +43,9 @@ impl RequestHandler for NodeRequestHandler {
                     let response = cluster.parts.auth.handle_netlogon_request(&request).await;
                     response.map(Bytes::from)
                 }
+                NodeRequest::FloatingAddress(request) => {
+                    cluster.handle_floating_request(from.0, request).await
+                }
                 NodeRequest::Connections(search) => cluster.local_connections(&search),
                 NodeRequest::Disconnect(id) => cluster.disconnect_locally(&id).await,
                 NodeRequest::Failures { name, limit } => {

@@ -11,7 +11,7 @@ use posthouse_cluster::{
 use posthouse_directory::SourceId;
 use serde::{Deserialize, Serialize};
 
-use super::Cluster;
+use super::{Cluster, floating_address::FloatingRequest};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -69,6 +69,8 @@ pub(super) enum NodeRequest {
     DebugLogging(Option<posthouse_api_types::DebugLoggingInput>),
     /// Returns the node's tracking events of the messages with these log ids.
     MessageEvents(Vec<String>),
+    /// Concerns the floating addresses of a site.
+    FloatingAddress(FloatingRequest),
 }
 
 impl Cluster {

@@ -39,6 +39,7 @@ pub(super) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Stat
     if problems.iter().all(|found| found.page != "/cluster") {
         problems.extend(cluster_warnings(&context).await);
     }
+    problems.extend(super::floating_address::problems(&context).await);
     let queued = queue_summary(&context).await;
     let certificate = context.tls.certificate_info();
     Json(Status {

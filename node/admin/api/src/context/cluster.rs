@@ -1,11 +1,12 @@
 //! The interface to the cluster. The node implements it, and the API, the web UI and the command
 //! line use it.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
 use posthouse_api_types::{
     ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList, ConnectionSearch,
-    DisconnectOutcome, FailureList, InviteView, MoveView, NewInvite,
+    DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView, InviteView, MoveView,
+    NewInvite,
 };
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
@@ -78,6 +79,24 @@ pub trait ClusterControl: Send + Sync {
     fn failures(&self, name: Option<String>, limit: usize) -> BoxFuture<FailureList> {
         let _ = (name, limit);
         Box::pin(std::future::ready(FailureList::default()))
+    }
+
+    /// Returns the sites that have floating addresses. It waits at most a second for their nodes.
+    fn floating_addresses(&self) -> BoxFuture<Vec<FloatingAddressView>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// Checks that the nodes of `site` can assign `addresses`, and that no other host uses them. A
+    /// conflict is reported as [`ClusterError::Refused`].
+    fn probe_floating_addresses(&self, site: String, addresses: Vec<IpAddr>) -> ClusterResult<()> {
+        let _ = (site, addresses);
+        ready(Err(ClusterError::Unavailable("there is no address service".to_owned())))
+    }
+
+    /// Makes the node `holder` hand its floating addresses over, and returns the running test.
+    fn start_failover_test(&self, holder: u64) -> ClusterResult<FailoverTest> {
+        let _ = holder;
+        ready(Err(ClusterError::NotFound("floating address".to_owned())))
     }
 
     /// Creates an invite for one node. If `host` is given, only a node with that name may use it.
