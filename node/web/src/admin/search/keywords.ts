@@ -41,7 +41,7 @@ const KEYWORDS: Record<string, string> = {
   "/admin-access": "admin networks, remote administration, IP restriction, management access, Verwaltungszugriff, Fernverwaltung, IP-Beschränkung",
   "/failures": "failed logins, locked out, unlock, blocked IP address, fehlgeschlagene Anmeldungen, gesperrt, entsperren",
   "/causes": "error codes, login errors, Fehlercodes, Anmeldefehler",
-  "/cluster": "nodes, high availability, failover, replica, quorum, DAG, move mailbox, Knoten, Hochverfügbarkeit, Replikat, Postfach verschieben",
+  "/cluster": "nodes, high availability, failover, floating address, virtual IP, VIP, replica, quorum, DAG, move mailbox, Knoten, virtuelle IP-Adresse, Hochverfügbarkeit, Replikat, Postfach verschieben",
   "/connections": "active connections, web sessions, disconnect, who is online, aktive Verbindungen, Sitzungen, trennen",
   "/services": "services, ports, listeners, protocols, SMTP, IMAP, POP3, firewall, Dienste, Protokolle",
   "/updates": "upgrade, version, patch, rollback, Aktualisierung",

@@ -8,6 +8,7 @@ import { Loaded } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { AuthorityPanel } from "./authority";
+import { FloatingAddresses } from "./floating";
 import { InviteDialog, Invites } from "./invites";
 import { LossTable, MatrixTable } from "./matrix";
 import { Moves } from "./moves";
@@ -51,6 +52,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
         <Tabs.List>
           <Tabs.Tab value="nodes">{t("Nodes")}</Tabs.Tab>
           <Tabs.Tab value="stores">{t("Stores")}</Tabs.Tab>
+          <Tabs.Tab value="floating">{t("Floating address")}</Tabs.Tab>
           <Tabs.Tab value="replication">{t("Replication")}</Tabs.Tab>
           <Tabs.Tab value="reach">{t("Reachability")}</Tabs.Tab>
           <Tabs.Tab value="moves" rightSection={waiting > 0 && <Badge size="sm" circle>{waiting}</Badge>}>{t("Moves")}</Tabs.Tab>
@@ -59,6 +61,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
         </Tabs.List>
         <Tabs.Panel value="nodes" pt="md"><Stack><Nodes cluster={cluster} /><LossTable cluster={cluster} /></Stack></Tabs.Panel>
         <Tabs.Panel value="stores" pt="md"><Stores cluster={cluster} /></Tabs.Panel>
+        <Tabs.Panel value="floating" pt="md"><FloatingAddresses cluster={cluster} /></Tabs.Panel>
         <Tabs.Panel value="replication" pt="md"><Replication /></Tabs.Panel>
         <Tabs.Panel value="reach" pt="md"><MatrixTable cluster={cluster} /></Tabs.Panel>
         <Tabs.Panel value="moves" pt="md"><Moves /></Tabs.Panel>
