@@ -44,6 +44,8 @@ pub struct ClusterOptions {
     pub extra_answers: String,
     /// Lines to prepend to the `node.toml` of every node.
     pub extra_node_toml: String,
+    /// Lines to append to the `[listen]` table of every node.
+    pub extra_listen: String,
 }
 
 impl ClusterOptions {
@@ -162,13 +164,13 @@ impl TestCluster {
         };
         let command_prefix =
             self.hosts.as_ref().map(|hosts| hosts.command_prefix(number)).unwrap_or_default();
-        let more = &self.options.extra_node_toml;
+        let (more, more_listen) = (&self.options.extra_node_toml, &self.options.extra_listen);
         Ok(NodeOptions {
             command_prefix,
             wrapper: self.options.wrappers.get(number - 1).cloned().unwrap_or_default(),
             environment: self.options.environment.clone(),
             node_toml: Some(format!(
-                "{more}profile = '{profile}'\nadvertise = ['{link}']\n[listen]\nnodes = ['{listen}']\n"
+                "{more}profile = '{profile}'\nadvertise = ['{link}']\n[listen]\nnodes = ['{listen}']\n{more_listen}"
             )),
             data: self.options.data.get(number - 1).cloned(),
             listen: Some(profile),

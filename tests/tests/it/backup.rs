@@ -22,7 +22,7 @@ fn run(node: &TestNode, args: &[&str], file: &Path) -> (bool, String) {
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
-fn run_ok(node: &TestNode, args: &[&str], file: &Path) -> String {
+pub(crate) fn run_ok(node: &TestNode, args: &[&str], file: &Path) -> String {
     let (succeeded, text) = run(node, args, file);
     assert!(succeeded, "{args:?}: {text}\n{}", node.log());
     text

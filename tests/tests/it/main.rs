@@ -30,6 +30,7 @@ mod exchange;
 mod explanations;
 mod faults;
 mod http_negotiate;
+mod floating_lease;
 mod imap_clients;
 mod import;
 mod jmap;
