@@ -68,6 +68,12 @@ enum Command {
     Join(crate::join::JoinArguments),
     /// Show or change the ports that this node listens on. Also works while the node is stopped.
     Ports(ports::PortsArguments),
+    /// Run the privileged service that assigns floating addresses to this machine.
+    AddressService {
+        /// Unix socket to listen on, unless systemd provides one.
+        #[arg(long, value_name = "PATH", default_value = posthouse_floating_address::DEFAULT_SOCKET)]
+        socket: PathBuf,
+    },
     /// Create scheduled or single-file backups, and restore from them.
     #[command(subcommand)]
     Backup(backup::BackupCommand),
@@ -113,6 +119,10 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Setup(setup) => setup::setup(&data, setup).await,
         Command::Join(join) => crate::join::command(&data, join, json).await,
         Command::Ports(ports) => ports::command(&data, &ports),
+        Command::AddressService { socket } => {
+            logging::init(logging::LogFormat::Text, None)?;
+            posthouse_floating_address::serve(&socket).await
+        }
         Command::Backup(command) => backup::backup(&data, command, json).await,
         Command::Update(UpdateCommand::Machine(update)) => {
             posthouse_appliance::update(&data, update, json).await

@@ -283,24 +283,10 @@ pub(crate) fn advertised_addresses(config: &NodeConfig, bound: Option<SocketAddr
         // A dynamic port is not known yet. The node reports it when it runs.
         return if at.port() == 0 { Vec::new() } else { vec![at.to_string()] };
     }
-    let mut all = interface_addresses(at.port());
+    let own = posthouse_floating_address::own_addresses().into_iter();
+    let mut all: Vec<_> = own.map(|ip| SocketAddr::new(ip, at.port()).to_string()).collect();
     all.push(format!("{}:{}", config.host, at.port()));
     all
-}
-
-/// Returns the addresses of the network interfaces, except loopback and link-local addresses.
-fn interface_addresses(port: u16) -> Vec<String> {
-    let Ok(interfaces) = nix::ifaddrs::getifaddrs() else { return Vec::new() };
-    let address = |interface: nix::ifaddrs::InterfaceAddress| {
-        let address = interface.address?;
-        let v4 = address.as_sockaddr_in().map(|v4| SocketAddr::from((v4.ip(), port)));
-        let v6 = address.as_sockaddr_in6().map(|v6| SocketAddr::from((v6.ip(), port)));
-        v4.or(v6).filter(|found| match found.ip() {
-            std::net::IpAddr::V4(ip) => !ip.is_loopback() && !ip.is_link_local(),
-            std::net::IpAddr::V6(ip) => !ip.is_loopback() && !ip.is_unicast_link_local(),
-        })
-    };
-    interfaces.filter_map(address).map(|found| found.to_string()).collect()
 }
 
 #[cfg(test)]

@@ -38,6 +38,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "certificate",
             "ports",
             "network",
+            "address-service",
             "schedule",
             "appearance",
             "update",

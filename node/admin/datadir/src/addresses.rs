@@ -2,20 +2,9 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-/// Returns the machine's addresses, IPv4 first, excluding loopback and link-local ones.
+/// Returns the machine's addresses, IPv4 first, excluding loopback, link-local and floating ones.
 pub fn addresses() -> Vec<IpAddr> {
-    let Ok(interfaces) = nix::ifaddrs::getifaddrs() else { return Vec::new() };
-    let address = |interface: nix::ifaddrs::InterfaceAddress| {
-        let address = interface.address?;
-        let v4 = address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip()));
-        let found = v4.or(address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))?;
-        let is_local_only = match found {
-            IpAddr::V4(ip) => ip.is_loopback() || ip.is_link_local(),
-            IpAddr::V6(ip) => ip.is_loopback() || ip.is_unicast_link_local(),
-        };
-        (!is_local_only).then_some(found)
-    };
-    let mut all: Vec<_> = interfaces.filter_map(address).collect();
+    let mut all = posthouse_floating_address::own_addresses();
     all.sort();
     all.dedup();
     all

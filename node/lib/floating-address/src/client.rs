@@ -20,7 +20,7 @@ pub enum AddressError {
     /// The connection failed or timed out.
     #[error(
         "the address service at {} is unavailable: {cause}. Start it with `systemctl restart \
-         posthouse-address.socket`, or run `posthouse address-service` as root",
+         posthouse-address`, or run `posthouse address-service` as root",
         socket.display()
     )]
     Unavailable {
