@@ -48,7 +48,7 @@ tree() {
     program
     accounts
     cp -a --no-preserve=ownership "$IMAGE/overlay/." "$TREE/"
-    cp "$IMAGE/posthouse.service" "$TREE/usr/lib/systemd/system/"
+    cp "$IMAGE"/posthouse{.service,-address.service,-address.socket} "$TREE/usr/lib/systemd/system/"
     settle
     clamp
 }
@@ -88,7 +88,7 @@ settle() {
     local unit
     for unit in "${MASKED[@]}"; do ln -sf /dev/null "$TREE/etc/systemd/system/$unit"; done
     systemctl --root="$TREE" --quiet enable systemd-networkd systemd-resolved systemd-timesyncd posthouse-host \
-        posthouse posthouse-trial posthouse-update.socket posthouse-console@tty1 posthouse-console@ttyS0
+        posthouse posthouse-address posthouse-trial posthouse-update.socket posthouse-console@tty1 posthouse-console@ttyS0
     systemctl --root="$TREE" --quiet set-default multi-user.target
     ln -sf /run/systemd/resolve/stub-resolv.conf "$TREE/etc/resolv.conf"
     ln -sf /usr/share/systemd/tmp.mount "$TREE/etc/systemd/system/tmp.mount"

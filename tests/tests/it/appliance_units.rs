@@ -6,10 +6,12 @@ use std::{
     process::Command,
 };
 
-/// The maximum exposure score of each unit, in tenths. The node is unprivileged. The other units
-/// run as root and drop only the privileges that they never need.
+/// The maximum exposure score of each unit, in tenths. The node is unprivileged, and the address
+/// service has two capabilities. The other units run as root and drop only the privileges that they
+/// never need.
 const MAX_EXPOSURE: &[(&str, u32)] = &[
     ("posthouse.service", 16),
+    ("posthouse-address.service", 18),
     ("posthouse-host.service", 60),
     ("posthouse-trial.service", 60),
     ("posthouse-console@tty1.service", 60),
@@ -22,7 +24,9 @@ fn copy_units(folder: &Path) {
     let overlay = image.join("overlay/usr/lib/systemd/system/.");
     let copied = Command::new("cp").arg("-r").args([&overlay, &folder.to_owned()]).status();
     assert!(copied.unwrap().success());
-    std::fs::copy(image.join("posthouse.service"), folder.join("posthouse.service")).unwrap();
+    for unit in ["posthouse.service", "posthouse-address.service", "posthouse-address.socket"] {
+        std::fs::copy(image.join(unit), folder.join(unit)).unwrap();
+    }
     for (template, instance) in [("console@", "tty1"), ("update@", "1")] {
         let path = |instance: &str| folder.join(format!("posthouse-{template}{instance}.service"));
         std::fs::copy(path(""), path(instance)).unwrap();

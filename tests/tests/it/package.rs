@@ -10,6 +10,7 @@ use std::{
 };
 
 use anyhow::ensure;
+use posthouse_floating_address::{AddressClient, DEFAULT_SOCKET};
 use posthouse_tests::{
     cluster::wait,
     debian::DebianContainer,
@@ -48,6 +49,24 @@ fn inbox_ids(debian: &DebianContainer) -> Vec<String> {
     let address = SocketAddr::from((debian.ip(), 993));
     let read = || Imap::login(address, &ca, "admin", PASSWORD)?.message_ids("INBOX");
     wait(TIMEOUT, read).unwrap_or_else(|error| panic!("{error:#}\n{}", debian.log()))
+}
+
+/// Checks that the address service works in its sandbox, and that its socket belongs to the node.
+fn check_address_service(debian: &DebianContainer) {
+    let owner = debian.shell(&format!("stat --format='%U %a' {DEFAULT_SOCKET}")).unwrap();
+    assert_eq!(owner.trim(), "posthouse 600");
+    // Both ends of this link are in the container, so no announcement leaves it.
+    let add_link = "ip link add lan0 type veth peer name lan1 && ip link set lan0 up \
+                    && ip link set lan1 up && ip address add 192.0.2.1/24 dev lan0";
+    debian.shell(add_link).unwrap();
+    let client = AddressClient::new(debian.path(DEFAULT_SOCKET));
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let address = "192.0.2.100".parse().unwrap();
+    let assigned = wait(TIMEOUT, || Ok(runtime.block_on(client.assign(address, TIMEOUT))?));
+    let journal = debian.shell("journalctl --no-pager --unit=posthouse-address").unwrap();
+    assert!(assigned.is_ok(), "{assigned:?}\n{journal}");
+    assert!(debian.shell("ip address show lan0").unwrap().contains("192.0.2.100/32"));
+    debian.shell("ip link delete lan0").unwrap();
 }
 
 #[test]
@@ -110,9 +129,11 @@ fn mail_survives_package_upgrade_removal_and_purge() {
     install(&debian, &new);
     assert_ne!(process(), before, "the old program still runs");
     assert_eq!(inbox_ids(&debian), ["kept"]);
+    check_address_service(&debian);
 
     debian.shell("dpkg --remove posthouse").unwrap();
     assert!(Smtp::connect(SocketAddr::from((debian.ip(), 25))).is_err(), "it still runs");
+    assert!(!debian.path(DEFAULT_SOCKET).exists(), "the address service still listens");
     install(&debian, &new);
     assert_eq!(inbox_ids(&debian), ["kept"]);
 
