@@ -10,7 +10,7 @@ NODE_BIN = $(shell tests/tools/need-node)
 NPM = PATH="$(NODE_BIN):$$PATH" npm
 POSTHOUSE = $(CARGO_TARGET_DIR)/debug/posthouse
 
-.PHONY: help run setup test test-system lint bench docs clean web build packages test-packages faults fuzz sim image image-packages image-test package
+.PHONY: help run setup test test-system lint bench docs clean web build packages test-packages failover faults fuzz sim image image-packages image-test package
 
 help: ## This list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -52,6 +52,9 @@ bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, slap
 
 faults: test-packages web ## Break a cluster of real nodes 1,000 times and verify what clients saw (FAULTS, FAULTS_SEED)
 	@tests/tools/faults
+
+failover: test-packages web ## Measure how long clients wait when the floating address moves (FAILOVER_ROUNDS=50)
+	FAILOVER_ROUNDS=$(or $(FAILOVER_ROUNDS),50) cargo nextest run --locked -p posthouse-tests --tests --profile failover --no-capture failover::client_
 
 sim: packages ## Simulated clusters with new seeds (POSTHOUSE_SIM_MINUTES=5)
 	@tests/tools/sim

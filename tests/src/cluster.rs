@@ -107,6 +107,11 @@ impl TestCluster {
         Ok(cluster)
     }
 
+    /// Returns the options for nodes that are added later.
+    pub fn options_mut(&mut self) -> &mut ClusterOptions {
+        &mut self.options
+    }
+
     /// Returns the host name of a node.
     pub fn host(number: usize) -> String {
         format!("n{number}.example.test")

@@ -19,7 +19,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use nix::sched::{CloneFlags, setns};
+use nix::sched::{CloneFlags, setns, unshare};
 
 /// The name prefix of all interfaces and namespaces created here. The process id follows it.
 const PREFIX: &str = "phf";
@@ -80,6 +80,30 @@ pub fn check_prerequisites() -> Result<()> {
     Ok(())
 }
 
+/// Moves the calling thread, and the threads and processes that it starts, to an empty network
+/// namespace. The bridge of a [`NetnsHosts`] is then invisible to the rest of the machine.
+pub fn isolate_thread() -> Result<()> {
+    check_prerequisites()?;
+    unshare(CloneFlags::CLONE_NEWNET)?;
+    ip(&["link", "set", "lo", "up"]).map(drop)
+}
+
+/// The network namespace of one host.
+#[derive(Clone, Debug)]
+pub struct Namespace(String);
+
+impl Namespace {
+    /// Runs `ip` with the given space-separated arguments and returns its output.
+    pub fn ip(&self, arguments: &str) -> Result<String> {
+        ip(&["-n", &self.0].into_iter().chain(arguments.split(' ')).collect::<Vec<_>>())
+    }
+
+    /// Runs `act` in the namespace. Sockets that it opens stay there.
+    pub fn run<T: Send>(&self, act: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+        run_in_namespace(&self.0, act)?
+    }
+}
+
 /// Removes the namespaces and interfaces of processes that have exited.
 fn remove_stale() -> Result<()> {
     let links = ip(&["-o", "link", "show"])?;
@@ -127,12 +151,16 @@ impl NetnsHosts {
         format!("{}b", self.tag)
     }
 
+    fn bridge_port(&self, host: usize) -> String {
+        format!("{}v{host}", self.tag)
+    }
+
     fn name(&self, host: usize) -> String {
         format!("{}n{host}", self.tag)
     }
 
     fn add(&self, host: usize) -> Result<()> {
-        let (name, veth) = (self.name(host), format!("{}v{host}", self.tag));
+        let (name, veth) = (self.name(host), self.bridge_port(host));
         ip(&["netns", "add", &name])?;
         ip(&["link", "add", &veth, "type", "veth", "peer", "name", "eth0", "netns", &name])?;
         ip(&["link", "set", &veth, "master", &self.bridge(), "up"])?;
@@ -174,6 +202,21 @@ impl NetnsHosts {
     pub fn ip(&self, host: usize) -> Ipv4Addr {
         let [a, b, c] = self.subnet;
         Ipv4Addr::new(a, b, c, host as u8)
+    }
+
+    /// Returns the network namespace of a host.
+    pub fn namespace(&self, host: usize) -> Namespace {
+        Namespace(self.name(host))
+    }
+
+    /// Connects or disconnects a host at the bridge, like a network cable.
+    pub fn set_link(&self, host: usize, is_up: bool) -> Result<()> {
+        ip(&["link", "set", &self.bridge_port(host), if is_up { "up" } else { "down" }]).map(drop)
+    }
+
+    /// Makes new connections between hosts direct, without the proxy.
+    pub fn bypass_proxies(&self) -> Result<()> {
+        (1..=self.count).try_for_each(|host| self.filter(host, "delete table ip relay\n"))
     }
 
     /// Returns the command prefix that runs a program on a host. The program keeps the process id.

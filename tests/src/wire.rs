@@ -59,6 +59,11 @@ fn connect(address: SocketAddr, timeout: Duration) -> Result<TcpStream> {
 }
 
 impl LineStream {
+    /// Wraps an open connection.
+    pub fn new(stream: impl Stream + 'static) -> Self {
+        Self { stream: BufReader::new(Box::new(stream)) }
+    }
+
     /// Connects without TLS.
     pub fn plain(address: SocketAddr) -> Result<Self> {
         Self::plain_with_timeout(address, IO_TIMEOUT)
@@ -66,8 +71,7 @@ impl LineStream {
 
     /// Works like [`LineStream::plain`], with a custom I/O timeout.
     pub fn plain_with_timeout(address: SocketAddr, timeout: Duration) -> Result<Self> {
-        let stream: Box<dyn Stream> = Box::new(connect(address, timeout)?);
-        Ok(Self { stream: BufReader::new(stream) })
+        Ok(Self::new(connect(address, timeout)?))
     }
 
     /// Connects with implicit TLS and verifies the certificate for `localhost`.
@@ -82,9 +86,7 @@ impl LineStream {
         timeout: Duration,
     ) -> Result<Self> {
         let connection = ClientConnection::new(config.clone(), ServerName::try_from("localhost")?)?;
-        let stream = connect(address, timeout)?;
-        let stream: Box<dyn Stream> = Box::new(StreamOwned::new(connection, stream));
-        Ok(Self { stream: BufReader::new(stream) })
+        Ok(Self::new(StreamOwned::new(connection, connect(address, timeout)?)))
     }
 
     /// Sends raw bytes.

@@ -28,6 +28,7 @@ mod directory_server;
 mod domain_user;
 mod exchange;
 mod explanations;
+mod failover;
 mod faults;
 mod http_negotiate;
 mod floating_lease;
