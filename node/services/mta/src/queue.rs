@@ -12,6 +12,7 @@ pub(crate) mod dane;
 mod delivery_id;
 mod describe;
 mod destinations;
+mod direct;
 mod dispatch;
 mod dkim;
 mod dnssec;

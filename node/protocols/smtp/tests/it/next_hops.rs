@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use posthouse_cluster::GroupId;
+use posthouse_mta::QueueContext;
 use posthouse_net::dns::Resolver;
 use posthouse_smtp::Timeouts;
 use posthouse_store::{Request, SpoolEntry};
@@ -57,6 +58,21 @@ async fn valid_recipients_are_delivered_if_host_disconnects_on_bad_ones() {
         let texts = hop.seen.lock().unwrap().messages.len();
         assert!((1..=3).contains(&texts), "{commands}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn notification_goes_straight_to_the_mx_host_and_reports_a_rejection() {
+    let rcpt = &[("gone", "550 5.1.1 no such user")];
+    let (site, hop) = with_hop(Script { rcpt, ..WELL_BEHAVED }).await;
+    let resolver = Resolver::with_server(site.dns.address).unwrap();
+    let (directory, env) = (site.directory.clone(), site.directory.environment().clone());
+    let queue = QueueContext::new(site.stores.clone(), directory, resolver, "n1.test".into(), env);
+    let queue = queue.unwrap();
+    queue.send_notification("oncall@partner.test", "Alert", "text").await.unwrap();
+    let message = hop.wait(1).await.remove(0);
+    assert!(message.starts_with("From: Posthouse <postmaster@example.test>"), "{message}");
+    let error = queue.send_notification("gone@partner.test", "Alert", "text").await.unwrap_err();
+    assert!(error.ends_with("550 5.1.1 no such user"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -9,7 +9,6 @@ use super::{
     QueueContext,
     client::{ClientError, SmtpClient},
     mx_lookup::Candidate,
-    transaction::DomainDelivery,
 };
 
 /// How long handshakes must have been failing before plaintext is used. This is shorter than the
@@ -27,7 +26,7 @@ impl QueueContext {
     pub(super) async fn connect_opportunistic(
         &self,
         to: &Candidate,
-        job: &DomainDelivery<'_>,
+        is_first_attempt: bool,
     ) -> Result<SmtpClient, ClientError> {
         let connect = |tls| SmtpClient::connect(to.address, &to.host, &self.host, tls, &self.stop);
         let reason = match connect(Some(self.tls.clone())).await {
@@ -35,7 +34,7 @@ impl QueueContext {
             Err(ClientError::Handshake(reason)) => {
                 let is_persistent =
                     self.handshakes.record_failure(&to.host, self.env.clock.monotonic());
-                if !is_persistent || job.states.iter().any(|state| state.attempts == 0) {
+                if !is_persistent || is_first_attempt {
                     return Err(ClientError::Handshake(reason));
                 }
                 reason

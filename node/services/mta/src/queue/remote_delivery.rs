@@ -207,7 +207,10 @@ impl QueueContext {
             let connected = match attempt.relay {
                 Some(relay) => self.connect_relay(candidate.address, relay).await,
                 None => match self.tls_policy(job.domain, &candidate.host).await {
-                    TlsPolicy::Opportunistic => self.connect_opportunistic(&candidate, job).await,
+                    TlsPolicy::Opportunistic => {
+                        let is_first_attempt = job.states.iter().any(|state| state.attempts == 0);
+                        self.connect_opportunistic(&candidate, is_first_attempt).await
+                    }
                     TlsPolicy::Required { tls, server_name } => {
                         self.connect_with_tls(&candidate, tls, server_name).await
                     }
