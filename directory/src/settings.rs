@@ -450,6 +450,9 @@ settings! {
     /// Syslog server that receives the logs, as `host` or `host:port` (UDP, RFC 5424), or
     /// `tcp://host:port`. If empty, no logs are sent.
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"", since 9;
+    /// Seconds for which a node must be unreachable before an alert is sent. A shorter restart raises
+    /// no alert.
+    ALERT_NODE_DOWN = "alerts.node_down_seconds", integer(5, 3_600), "60", since 16;
     /// Separator for subaddresses (plus addressing). With `+`, mail for `anna+shop` reaches `anna`,
     /// unless an account has exactly that address. This also applies to groups, aliases and rooms.
     SUBADDRESS_SEPARATOR = "smtp.subaddress_sign", SettingType::Choice { of: &["+", "-", "=", "_", ""] }, "\"+\"", since 7;

@@ -26,8 +26,11 @@ const MAX_TEXT_LEN: usize = 700;
 const REPORTED_ELSEWHERE: &[&str] = &["reading", "conflicts", "keytab"];
 
 /// A problem found by the health check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthProblem {
+    /// The check and the directory that it concerns. Earlier releases omit this field.
+    #[serde(default)]
+    pub subject: String,
     /// Whether logins are currently failing.
     #[serde(rename = "grave")]
     pub critical: bool,
@@ -124,6 +127,7 @@ fn problems(findings: &[DoctorFinding]) -> Vec<HealthProblem> {
         text.get(..text.floor_char_boundary(MAX_TEXT_LEN)).unwrap_or_default().to_owned()
     };
     let problem = |finding: &DoctorFinding| HealthProblem {
+        subject: format!("{} {}", finding.directory, finding.check).trim_start().to_owned(),
         critical: finding.verdict == CheckStatus::Failed,
         message: short(&match finding.directory.as_str() {
             "" => finding.detail.clone(),
@@ -169,8 +173,7 @@ mod tests {
 
     #[test]
     fn check_repeats_sooner_while_problems_exist() {
-        let problem =
-            HealthProblem { critical: true, message: String::new(), remedy: String::new() };
+        let problem = HealthProblem { critical: true, ..HealthProblem::default() };
         for (problems, minutes, stale) in [
             (vec![], 59, false),
             (vec![], 60, true),

@@ -28,7 +28,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         &["backup", "archive", "retention", "recoverable-items", "retained-mailbox", "export"],
     ),
     ("Cluster", &["cluster", "floating-address", "join", "store"]),
-    ("Monitoring", &["status", "check", "connection", "log", "audit", "support-bundle"]),
+    ("Monitoring", &["status", "alert", "check", "connection", "log", "audit", "support-bundle"]),
     (
         "System",
         &[

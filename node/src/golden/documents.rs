@@ -94,6 +94,8 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         }
         DocumentSpace::Hold => vec![json::<archive::Hold>("")],
         DocumentSpace::ArchiveRight => vec![json::<archive::SearchRight>("")],
+        DocumentSpace::AlertChannel => vec![json::<posthouse_alerts::Channel>("")],
+        DocumentSpace::AlertSilence => vec![json::<posthouse_alerts::Silence>("")],
         DocumentSpace::BackupPlan => vec![json::<posthouse_backup::stored::BackupPlan>("")],
         DocumentSpace::Migration => vec![
             json::<migration::stored::StoredPlan>(""),

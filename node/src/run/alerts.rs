@@ -1,140 +1,100 @@
-//! Alerts administrators by email to expiring certificates, failing backups and low disk space
-//! before users are affected. Each alert is sent once per cluster.
+//! Evaluates this node's findings periodically, and connects the alert service to the mail service.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{path::Path, sync::Arc, time::Duration};
 
-use posthouse_api::{ExpiryWarning, LOW_DISK_BYTES};
-use posthouse_auth::ServerTls;
-use posthouse_backup::{BackupAlert, BackupPlans};
-use posthouse_directory::{Actor, Change};
-use posthouse_jobs::Job;
+use posthouse_alerts::{AlertMail, Alerts, AlertsContext, Dispatcher, Observation};
+use posthouse_api::{HttpContext, findings, refresh_queue_backlog};
+use posthouse_directory::Directory;
+use posthouse_jobs::{Job, Leadership};
+use posthouse_mta::{Mta, QueueContext};
 use posthouse_provisioning::NodeState;
 
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// The ephemeral space in the directory that records the alerts.
-const ALERT_SPACE: &str = "notice";
-/// The value that marks an alert as delivered.
-const SENT_VALUE: &[u8] = b"told";
-/// How long one node may take to send an alert before another node takes over.
-const SEND_LEASE: Duration = Duration::from_secs(15 * 60);
-/// How long a sent alert is remembered, so that it is not sent again. This is longer than the
-/// period from the first alert about a problem to the last.
-const SENT_TTL: Duration = Duration::from_secs(60 * 24 * 3600);
-/// The interval at which the alert about low disk space is repeated.
-const DISK_ALERT_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
+use super::tasks::ServiceTasks;
 
-/// Runs until the future is dropped. `data` is the data directory of the node `host`.
-pub(super) async fn run(
-    parts: NodeState,
-    tls: ServerTls,
-    mail: Arc<posthouse_mta::Mta>,
-    (host, data): (String, PathBuf),
-) {
-    let mut last_sent = Vec::new();
-    let plans = BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
-    let mut job = Job::every(CHECK_INTERVAL, &parts.env);
-    while job.next_run().await {
-        check_certificate(&parts, &tls, &mail, &mut last_sent).await;
-        check_backups(&parts, &plans, &mail).await;
-        check_disk(&parts, &mail, &host, &data).await;
-    }
-}
+const CHECK_INTERVAL: Duration = Duration::from_secs(3);
+/// The queue is scanned less often and in its own task, because a scan waits for other nodes.
+const QUEUE_SCAN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Sends an alert while the disk still has room for it.
-async fn check_disk(parts: &NodeState, mail: &posthouse_mta::Mta, host: &str, data: &Path) {
-    let (disk, data) = (parts.env.disk.clone(), data.to_owned());
-    let Ok(Ok(free)) = parts.env.blocking(move || disk.free_space(&data)).await else { return };
-    if free >= LOW_DISK_BYTES {
-        return;
-    }
-    let period = parts.env.clock.now().0 / 1000 / DISK_ALERT_INTERVAL.as_secs();
-    let key = format!("disk {} {period}", parts.node);
-    let text = format!(
-        "The data disk of {host} has {} MiB of free space.\n\nFree up space or enlarge the disk. \
-         When the disk is full, the node stops accepting mail.\n",
-        free >> 20
-    );
-    send_once(parts, mail, key.as_bytes(), "Mail server disk nearly full", &text).await;
-}
-
-async fn check_backups(parts: &NodeState, plans: &BackupPlans, mail: &posthouse_mta::Mta) {
-    for BackupAlert { key, title, message, remedy, .. } in plans.alerts() {
-        let text = format!("On {}, {message}.\n\n{remedy}\n", parts.directory.cluster_name());
-        send_once(parts, mail, key.as_bytes(), &title, &text).await;
-    }
-}
-
-/// Sends an alert if the certificate is about to expire. `last_sent` is the key of the last alert
-/// that any node has sent.
-async fn check_certificate(
+/// Creates the alert service. `data_dir` is the data directory of the node `host`.
+pub(super) fn service(
     parts: &NodeState,
-    tls: &ServerTls,
-    mail: &posthouse_mta::Mta,
-    last_sent: &mut Vec<u8>,
-) {
-    let now = (parts.env.clock.now().0 / 1000) as i64;
-    let Some(certificate) = tls.certificate_info() else { return };
-    let expiry = ExpiryWarning::for_certificate(&certificate, &parts.directory, &parts.auth, now);
-    let Some(ExpiryWarning { urgency, message, remedy, .. }) = expiry else { return };
-    let key = format!("certificate {} {urgency}", certificate.fingerprint).into_bytes();
-    if *last_sent == key {
-        return;
-    }
-    let names = certificate.names.join(", ");
-    let text = format!(
-        "On {}, {message}.\n\nNames: {names}\nIssued by: {}\n\n{remedy}\n",
-        parts.directory.cluster_name(),
-        certificate.issuer
-    );
-    if send_once(parts, mail, &key, "Mail server certificate expiry", &text).await {
-        *last_sent = key;
-    }
+    host: &str,
+    data_dir: &Path,
+    mta: &Arc<Mta>,
+    queue: &Arc<QueueContext>,
+) -> Alerts {
+    let senders = (parts.directory.clone(), mta.clone(), queue.clone());
+    Alerts::new(AlertsContext {
+        directory: parts.directory.clone(),
+        auth: parts.auth.clone(),
+        node: parts.node,
+        host: host.to_owned(),
+        data_dir: data_dir.to_owned(),
+        mailer: Arc::new(move |mail| {
+            let (directory, mta, queue) = senders.clone();
+            Box::pin(async move { send_mail(&directory, &mta, &queue, mail).await })
+        }),
+    })
 }
 
-/// Sends an alert unless a node has sent it or is sending it. Returns whether the alert has been
-/// sent.
-async fn send_once(
-    parts: &NodeState,
-    mail: &posthouse_mta::Mta,
-    key: &[u8],
-    subject: &str,
-    text: &str,
-) -> bool {
-    if let Some(value) = parts.directory.ephemeral(ALERT_SPACE, key) {
-        return value.as_slice() == SENT_VALUE;
-    }
-    if !record_alert(parts, key, SEND_LEASE, false).await {
-        return false;
-    }
-    match mail.notify_administrators(subject, text).await {
-        Ok(()) => record_alert(parts, key, SENT_TTL, true).await,
-        Err(error) => {
-            tracing::warn!(target: "warning", subject, "cannot notify the administrators: {error}");
-            false
-        }
-    }
-}
-
-/// Takes the lease on an alert or, with `done`, marks the alert as sent. Returns false if another
-/// node holds the lease or the directory is not writable.
-async fn record_alert(parts: &NodeState, key: &[u8], ttl: Duration, done: bool) -> bool {
-    let change = Change::PutEphemeral {
-        space: ALERT_SPACE.to_owned(),
-        key: key.to_vec(),
-        value: Some(if done { SENT_VALUE.to_vec() } else { Vec::new() }),
-        expires: parts.env.clock.now().after(ttl),
-        only_new: !done,
+/// Sends mail for an outside address directly, and delivers other mail to the local mailboxes.
+async fn send_mail(
+    directory: &Directory,
+    mta: &Mta,
+    queue: &QueueContext,
+    AlertMail { to, subject, text }: AlertMail,
+) -> Result<(), String> {
+    let is_outside = |address: &&str| {
+        address
+            .rsplit_once('@')
+            .is_some_and(|(_, domain)| directory.domain_by_name(domain).is_none())
     };
-    let actor = Actor::System("notices".into());
-    parts.directory.change(actor, change).await.is_ok()
+    if let Some(address) = to.as_deref().filter(is_outside) {
+        return queue.send_notification(address, &subject, &text).await;
+    }
+    // Without a quorum, each attempt could time out and still be committed later.
+    if let Some(reason) = directory.read_only_reason() {
+        return Err(format!("local mailboxes cannot receive the alert: {reason}"));
+    }
+    mta.notify(to.as_deref(), &subject, &text).await
+}
+
+pub(super) fn start(context: Arc<HttpContext>, tasks: &mut ServiceTasks) {
+    tasks.spawn_interruptible(scan_queue(context.clone()));
+    tasks.spawn_interruptible(dispatch(context));
+}
+
+async fn scan_queue(context: Arc<HttpContext>) {
+    let mut job = Job::every(QUEUE_SCAN_INTERVAL, &context.env);
+    while job.next_run().await {
+        refresh_queue_backlog(&context).await;
+    }
+}
+
+async fn dispatch(context: Arc<HttpContext>) {
+    let HttpContext { alerts, cluster, directory, env, .. } = &*context;
+    let mut dispatcher = Dispatcher::new(alerts.clone());
+    let started = env.clock.monotonic();
+    let mut job = Job::every(CHECK_INTERVAL, env);
+    while job.next_run().await {
+        let findings = findings(&context).await;
+        let reachable = cluster.peers().into_iter().filter(|peer| peer.reachable);
+        let observation = Observation {
+            uptime: env.clock.monotonic().saturating_sub(started),
+            findings,
+            has_quorum: directory.has_quorum(),
+            is_leader: Leadership::Elected.is_held(directory, alerts.node()),
+            reachable: reachable.map(|peer| peer.id).collect(),
+        };
+        dispatcher.dispatch(observation, &context.public_url()).await;
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use posthouse_api::ExpiryWarning;
+    use posthouse_auth::ServerTls;
+    use posthouse_net::dns::Resolver;
     use posthouse_store::{MailboxId, Request, Response, UidSet};
 
     use super::*;
@@ -173,25 +133,41 @@ mod tests {
             let open = testing::node(folder.path()).await;
             let parts = &open.parts;
             let _ = parts.directory.group().read_barrier().await;
-            let mail = posthouse_mta::Mta::new(
-                parts.stores.clone(),
-                parts.directory.clone(),
-                parts.auth.clone(),
-                tls.clone(),
-                "mail.example.test".into(),
-                parts.env.clone(),
+            let NodeState { directory, auth, stores, env, .. } = parts.clone();
+            let now = env.clock.now().seconds() as i64;
+            let info = tls.certificate_info().unwrap();
+            let expiry = ExpiryWarning::for_certificate(&info, &directory, &auth, now).unwrap();
+            let host = "mail.example.test";
+            // Local delivery makes no DNS query.
+            let name_server = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+            let resolver = Resolver::with_server(name_server.local_addr().unwrap()).unwrap();
+            let queue = QueueContext::new(
+                stores.clone(),
+                directory.clone(),
+                resolver,
+                host.into(),
+                env.clone(),
             );
-            let mut last_sent = Vec::new();
-            for _ in 0..3 {
-                check_certificate(parts, &tls, &mail, &mut last_sent).await;
+            let mta = Mta::new(stores, directory, auth, tls.clone(), host.into(), env);
+            let alerts = service(parts, host, folder.path(), &mta.into(), &queue.unwrap().into());
+            let mut dispatcher = Dispatcher::new(alerts);
+            for minute in 1..=3 {
+                let observation = Observation {
+                    uptime: Duration::from_secs(60 * minute),
+                    findings: vec![expiry.clone().into_finding()],
+                    has_quorum: true,
+                    is_leader: true,
+                    reachable: Vec::new(),
+                };
+                dispatcher.dispatch(observation, "https://mail.example.test").await;
             }
+            dispatcher.finish().await;
             let messages = inbox(parts).await;
             assert_eq!(messages.len(), 1, "{start} start: {messages:?}");
             for part in ["expires in 2 days", "custom-cert.pem", "Subject: Mail server certificate"]
             {
                 assert!(messages[0].contains(part), "{part}: {}", messages[0]);
             }
-            assert!(!last_sent.is_empty(), "{start}");
             open.node.shutdown().await.unwrap();
         }
     }

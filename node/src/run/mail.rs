@@ -1,6 +1,10 @@
 //! The mail operations of the admin API, and a daily check of the DNS records of all domains.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use posthouse_api::MailControl;
@@ -25,8 +29,8 @@ const DNS_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 pub(super) struct MailService {
     mta: Arc<posthouse_mta::Mta>,
     cluster: Arc<Cluster>,
-    /// The warnings from the last DNS check.
-    missing: Arc<Mutex<Vec<String>>>,
+    /// The warnings from the last DNS check, by domain name.
+    missing: Arc<Mutex<BTreeMap<String, String>>>,
     /// The domains whose required records were all correct at their last check.
     verified: Arc<Mutex<HashSet<DomainId>>>,
 }
@@ -96,11 +100,12 @@ impl MailService {
             .start_after(INITIAL_DELAY)
             .stop_between_runs(stop);
         while job.next_run().await {
-            let mut missing = Vec::new();
+            let mut missing = BTreeMap::new();
             for domain in self.cluster.directory().domains() {
-                missing.extend(dns_warning(&domain.name, &self.check_dns(&domain).await));
+                let warning = dns_warning(&domain.name, &self.check_dns(&domain).await);
+                missing.extend(warning.map(|text| (domain.name.clone(), text)));
             }
-            for text in &missing {
+            for text in missing.values() {
                 tracing::warn!(target: "warning", "{text}");
             }
             *self.missing.lock() = missing;
@@ -117,18 +122,16 @@ impl MailControl for MailService {
                 return Vec::new();
             };
             let records = this.check_dns(&domain).await;
-            let prefix = format!("the DNS records of {} ", domain.name);
-            let warning = dns_warning(&domain.name, &records);
-            let mut missing = this.missing.lock();
-            missing.retain(|text| !text.starts_with(&prefix));
-            missing.extend(warning);
-            drop(missing);
+            match dns_warning(&domain.name, &records) {
+                Some(text) => this.missing.lock().insert(domain.name.clone(), text),
+                None => this.missing.lock().remove(&domain.name),
+            };
             records.into_iter().map(view).collect()
         })
     }
 
-    fn missing_records(&self) -> Vec<String> {
-        self.missing.lock().clone()
+    fn missing_records(&self) -> Vec<(String, String)> {
+        self.missing.lock().clone().into_iter().collect()
     }
 
     fn has_verified_records(&self, domain: DomainId) -> bool {
@@ -190,7 +193,7 @@ impl MailControl for MailService {
         Box::pin(async move { cluster.debug_logging(change).await })
     }
 
-    fn problems(&self) -> Vec<String> {
+    fn problems(&self) -> Vec<(String, String)> {
         self.mta.filter_problems()
     }
 }

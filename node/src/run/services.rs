@@ -7,7 +7,7 @@ mod protocols;
 mod readiness;
 mod watchdog;
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context, Result};
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -67,7 +67,8 @@ pub(super) async fn run(
     let (training, pending) = TrainingQueue::new();
     let components = ServiceComponents::new(&node, training, stop.clone())?;
     let mut bound = local_addresses(&listeners)?;
-    let servers = ProtocolServers::new(&node, &components, &bound)?;
+    let api = Arc::new(http::api_context(&node, &components)?);
+    let servers = ProtocolServers::new(&node, &components, api.clone(), &bound);
     bound.push((Port::Nodes, node.open.links.local_addr()));
     components.bound.set(&bound);
     // The addresses are published only now, because a CLI that finds them also needs the local
@@ -88,6 +89,7 @@ pub(super) async fn run(
     let context = TrainingContext { directory, stores, env };
     tasks.spawn(bayes_training::run(context, pending, tasks.stop.clone()));
     start_jobs(&node, &components, &mut tasks);
+    alerts::start(api, &mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");
     signals::notify_ready("serving");
     super::warn_if_web_ui_missing();
@@ -140,8 +142,6 @@ fn start_jobs(node: &NodeResources<'_>, components: &ServiceComponents, tasks: &
     tasks.spawn(dkim_keys::run(parts.clone(), queue.clone(), stop.clone()));
     tasks.spawn_interruptible(quota_warnings::run(parts.clone(), mta.clone()));
     tasks.spawn(etrn::run(parts.clone(), mta.clone(), stop.clone()));
-    let disk = (node.config.host.clone(), node.layout.data.clone());
-    tasks.spawn_interruptible(alerts::run(parts.clone(), node.tls.clone(), mta.clone(), disk));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     tasks.spawn_interruptible(backups.run_plans());
     cluster.start(tasks);

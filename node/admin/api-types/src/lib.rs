@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod accounts;
+mod alerts;
 mod aliases;
 mod appearance;
 mod archive;
@@ -50,6 +51,10 @@ mod updates;
 mod users;
 
 pub use accounts::{AccountInput, AccountView, PersonView, RightsName};
+pub use alerts::{
+    AlertChannelInput, AlertChannelKind, AlertChannelView, AlertDeliveryResult, AlertSeverity,
+    AlertSilenceInput, AlertSilenceView, AlertView,
+};
 pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
 pub use archive::{

@@ -1,5 +1,6 @@
 //! The status overview of a node.
 
+use posthouse_alerts::{Finding, Severity};
 use posthouse_cluster::GroupStatus;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -126,6 +127,15 @@ impl From<GroupStatus> for RaftGroup {
 /// A problem that needs attention.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct StatusProblem {
+    /// The stable name of the class of problem, such as `node_unreachable`.
+    #[serde(default)]
+    pub kind: String,
+    /// The affected object, such as a host name; empty if the kind can occur only once. Together
+    /// with the kind, it identifies the problem for as long as it lasts.
+    #[serde(default)]
+    pub subject: String,
+    /// The node that the problem concerns; null if it concerns the cluster.
+    pub node: Option<u64>,
     /// Whether the problem is critical, that is, something is failing now.
     pub grave: bool,
     /// A description of the problem.
@@ -135,4 +145,18 @@ pub struct StatusProblem {
     /// The path of the admin console page for the remedy, such as `/backup`.
     #[serde(default)]
     pub page: String,
+}
+
+impl From<Finding> for StatusProblem {
+    fn from(finding: Finding) -> Self {
+        Self {
+            kind: finding.kind.name.to_owned(),
+            subject: finding.subject,
+            node: finding.node,
+            grave: finding.severity == Severity::Critical,
+            message: finding.message,
+            remedy: finding.remedy,
+            page: finding.kind.page.to_owned(),
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! The handlers of the admin API, one module per resource.
 
 mod accounts;
+mod alerts;
 mod aliases;
 mod appearance;
 mod archive;
@@ -25,6 +26,7 @@ mod domains;
 mod escalation;
 mod etrn;
 mod exports;
+mod findings;
 mod floating_address;
 mod group_senders;
 mod groups;
@@ -85,11 +87,12 @@ pub(crate) use archive::authorize_search;
 pub(crate) use bootstrap::BootstrapData;
 pub(crate) use cluster::check_writable;
 pub use connections::NodeConnections;
+pub(crate) use findings::alert_gauge;
+pub use findings::{QueueBacklog, findings, refresh_queue_backlog};
 #[doc(hidden)]
 pub use imports::fuzz_table;
 pub use login_failures::newest_failures;
 pub(crate) use session::login_error;
-pub use status::LOW_DISK_BYTES;
 #[doc(hidden)]
 pub use tls::fuzz_certificate_file;
 pub use tls::{

@@ -9,6 +9,7 @@ mod usage;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
+use posthouse_alerts::Alerts;
 use posthouse_api_types::{LocalToken, SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_cluster::{Environment, GroupStatus, Timestamp, env::BoxFuture};
@@ -55,6 +56,10 @@ pub struct HttpContext {
     pub backups: Backups,
     /// The mail service.
     pub mail: Arc<dyn MailControl>,
+    /// The alert channels.
+    pub alerts: Alerts,
+    /// The delayed mail that the last scan of the queue found.
+    pub queue_backlog: crate::QueueBacklog,
     /// Returns the status of all Raft groups on this node.
     pub groups: Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>,
     /// Returns the metrics in Prometheus text format.

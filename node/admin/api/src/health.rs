@@ -83,7 +83,8 @@ async fn metrics(
             .require(Permission::Read)?;
     }
     let kind = [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
-    Ok((kind, (context.metrics)() + &health_metrics(&context)).into_response())
+    let alerts = crate::api::alert_gauge(&context).await;
+    Ok((kind, (context.metrics)() + &health_metrics(&context) + &alerts).into_response())
 }
 
 /// Renders the gauges for a full disk, undecodable directory documents and the health of other

@@ -23,7 +23,7 @@ mod web_ui;
 pub use api::NodeConnections;
 pub use api::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
-    LOW_DISK_BYTES, SERVER_CERTIFICATE_SECRET, newest_failures,
+    QueueBacklog, SERVER_CERTIFICATE_SECRET, findings, newest_failures, refresh_queue_backlog,
 };
 #[doc(hidden)]
 pub use api::{fuzz_certificate_file, fuzz_table};

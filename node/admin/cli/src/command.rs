@@ -7,7 +7,7 @@ use clap::Subcommand;
 use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
-    CliSession, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
+    CliSession, alerts, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
     connections, contacts, demo, directory, domains, etrn, export, floating_address, groups, log,
     mail, migration, networks_and_times, queue, recover, recoverable_items, relay, resolve,
     resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing, sources,
@@ -94,6 +94,9 @@ pub enum ApiCommand {
     /// Manage the outbound mail queue.
     #[command(subcommand)]
     Queue(queue::QueueCommand),
+    /// List the active alerts, and manage alert channels and silences.
+    #[command(subcommand)]
+    Alert(alerts::AlertCommand),
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
@@ -199,6 +202,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Certificate(command) => certificate::certificate(&session()?, command).await,
         ApiCommand::Queue(command) => queue::queue(&session()?, command).await,
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
+        ApiCommand::Alert(command) => alerts::alert(&session()?, command).await,
         ApiCommand::Connection(command) => connections::connection(&session()?, command).await,
         ApiCommand::Dns { domain } => mail::dns(&session()?, domain).await,
         ApiCommand::Sender(command) => mail::sender(&session()?, command).await,

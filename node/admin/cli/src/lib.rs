@@ -20,6 +20,7 @@ macro_rules! say {
 }
 
 mod accounts;
+mod alerts;
 mod aliases;
 mod appearance;
 mod archive;

@@ -196,7 +196,7 @@ pub struct RestoreTestReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BackupTrouble)]
 pub struct BackupAlert {
-    /// A key that stays the same for the same problem. Administrators get one notification per key.
+    /// A key that stays the same for the same problem.
     pub key: String,
     /// Whether the alert is critical: a backup has failed, is incomplete or is overdue, or a
     /// restore test has failed and no repair has followed.

@@ -2,6 +2,7 @@
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
+use posthouse_alerts::Finding;
 use posthouse_api::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 use posthouse_api_types::{
     ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList, ConnectionSearch,
@@ -153,6 +154,11 @@ impl ClusterControl for ClusterApi {
     fn status(&self) -> ClusterResult<ClusterStatus> {
         let cluster = self.0.clone();
         Box::pin(async move { Ok(cluster.cluster_status().await) })
+    }
+
+    fn findings(&self) -> BoxFuture<Vec<Finding>> {
+        let cluster = self.0.clone();
+        Box::pin(async move { super::view::findings(&cluster.cluster_status().await) })
     }
 
     fn peers(&self) -> Vec<PeerHealth> {

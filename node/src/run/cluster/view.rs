@@ -1,5 +1,6 @@
 //! Builds the cluster status for the API from the directory and the node statuses.
 
+use posthouse_alerts::{Finding, kind};
 use posthouse_api_types::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
     ClusterStore, DomainGroupView, MembershipChange, PlannedAction,
@@ -239,54 +240,78 @@ fn replica_view(
 
 /// Returns the warnings for the administrator, most severe first.
 fn warnings(status: &ClusterStatus) -> Vec<String> {
+    findings(status).into_iter().map(|finding| finding.message).collect()
+}
+
+fn finding(kind: &'static kind::Kind, subject: impl ToString, message: String) -> Finding {
+    let remedy = "Check the nodes and stores under System › Cluster.";
+    Finding::new(kind, &subject.to_string(), message, remedy)
+}
+
+/// Returns the problems that the cluster status shows, most severe first.
+pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
     let mut all = Vec::new();
     if !status.recovery.is_empty() {
-        all.push(format!(
-            "this node is recovering the cluster from lost nodes: {}",
-            status.recovery
-        ));
+        let message =
+            format!("this node is recovering the cluster from lost nodes: {}", status.recovery);
+        all.push(finding(kind::CLUSTER_RECOVERY, "", message));
     }
     if !status.settings_writable {
-        all.push(status.read_only_reason.clone());
+        all.push(finding(kind::NO_QUORUM, "", status.read_only_reason.clone()));
     }
-    for store in status.stores.iter().filter(|store| !store.quorum) {
-        all.push(format!(
-            "store {} has no quorum: its mailboxes are unavailable, and mail for them is deferred",
-            store.id
-        ));
+    for ClusterStore { id, .. } in status.stores.iter().filter(|store| !store.quorum) {
+        let message = format!(
+            "store {id} has no quorum: its mailboxes are unavailable, and mail for them is deferred"
+        );
+        all.push(finding(kind::STORE_NO_QUORUM, id, message));
     }
-    for node in status.nodes.iter().filter(|node| node.state != ClusterNodeState::Removed) {
-        let name = format!("node {} ({})", node.id, node.host);
-        if !node.problem.is_empty() {
-            all.push(format!("{name}: {}", node.problem));
-        }
-        if node.clock_difference_ms.is_some_and(|ms| ms.abs() > CLOCK_SKEW_WARNING_MS) {
-            let seconds = node.clock_difference_ms.unwrap_or(0) as f64 / 1000.0;
-            all.push(format!("{name}: its clock differs by {seconds:.1} s from this node's"));
-        }
-        if node.certificate_days.is_some_and(|days| days <= CERTIFICATE_WARNING_DAYS) {
-            let days = node.certificate_days.unwrap_or(0);
-            all.push(format!("{name}: its cluster certificate expires in {days} days"));
-        }
-        if let (Some(free), Some(total)) = (node.disk_free, node.disk_total)
-            && nearly_full(free, total)
-            && free >= PlacementRules::default().low_disk
-        {
-            all.push(format!("{name}: its disk is nearly full ({} MiB left)", free >> 20));
-        }
-    }
+    let members = status.nodes.iter().filter(|node| node.state != ClusterNodeState::Removed);
+    all.extend(members.flat_map(node_findings));
     if let Some(change) = &status.domain_group.membership_change {
-        all.push(unfinished_change_warning("the configuration database", change));
+        let message = unfinished_change_warning("the configuration database", change);
+        all.push(finding(kind::MEMBERSHIP_CHANGE, "directory", message));
     }
     for store in &status.stores {
+        let mut add = |kind, message| all.push(finding(kind, store.id, message));
         if let Some(change) = &store.membership_change {
-            all.push(unfinished_change_warning(&format!("store {}", store.id), change));
+            let message = unfinished_change_warning(&format!("store {}", store.id), change);
+            add(kind::MEMBERSHIP_CHANGE, message);
         }
         let complete = store.replicas.iter().filter(|replica| replica.complete).count();
         if store.quorum && complete < 2 && status.nodes.len() > 1 {
-            all.push(format!("store {} has only one complete replica", store.id));
+            add(kind::REPLICA_MISSING, format!("store {} has only one complete replica", store.id));
         }
-        all.extend(remote_quorum_warning(status, store));
+        if let Some(message) = remote_quorum_warning(status, store) {
+            add(kind::REMOTE_QUORUM, message);
+        }
+    }
+    all
+}
+
+fn node_findings(node: &ClusterNode) -> Vec<Finding> {
+    let mut all = Vec::new();
+    let mut add = |kind, text: &str| {
+        let message = format!("node {} ({}): {text}", node.id, node.host);
+        all.push(finding(kind, &node.host, message).on_node(node.id));
+    };
+    if !node.problem.is_empty() {
+        add(
+            if node.reachable { kind::NODE_DEGRADED } else { kind::NODE_UNREACHABLE },
+            &node.problem,
+        );
+    }
+    if let Some(ms) = node.clock_difference_ms.filter(|ms| ms.abs() > CLOCK_SKEW_WARNING_MS) {
+        let seconds = ms as f64 / 1000.0;
+        add(kind::CLOCK_SKEW, &format!("its clock differs by {seconds:.1} s from this node's"));
+    }
+    if let Some(days) = node.certificate_days.filter(|days| *days <= CERTIFICATE_WARNING_DAYS) {
+        add(kind::NODE_CERTIFICATE, &format!("its cluster certificate expires in {days} days"));
+    }
+    if let (Some(free), Some(total)) = (node.disk_free, node.disk_total)
+        && nearly_full(free, total)
+        && free >= PlacementRules::default().low_disk
+    {
+        add(kind::DISK_USAGE_HIGH, &format!("its disk is nearly full ({} MiB left)", free >> 20));
     }
     all
 }

@@ -18,17 +18,16 @@ use super::{
     readiness::{except_directory_on_full_disk, groups, ready},
 };
 use crate::{
-    run::{VERSION, backups::BackupService, remote_images::RemoteImageFetcher},
+    run::{VERSION, alerts, backups::BackupService, remote_images::RemoteImageFetcher},
     web_ui::WEB_UI,
 };
 
-/// Builds the router. This also writes the local token for the CLI to the data directory.
 pub(super) fn router(
     node: &NodeResources<'_>,
     components: &ServiceComponents,
-) -> Result<axum::Router> {
+    api: Arc<HttpContext>,
+) -> axum::Router {
     let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
-    let api = Arc::new(api_context(node, components)?);
     let calendar = Arc::new(calendar_service(node, components.mta.clone()));
     let dav = DavContext { service: calendar.clone(), shared: DavState::default() };
     let jmap = JmapContext {
@@ -43,7 +42,7 @@ pub(super) fn router(
     };
     let router = posthouse_api::router(api.clone(), &WEB_UI);
     let router = posthouse_api::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), api);
-    Ok(posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), auth, directory))
+    posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), auth, directory)
 }
 
 /// Builds the router of port 80: client autoconfiguration, and a redirect to HTTPS.
@@ -75,7 +74,12 @@ fn calendar_service(node: &NodeResources<'_>, mta: Arc<Mta>) -> CalendarService 
     }
 }
 
-fn api_context(node: &NodeResources<'_>, components: &ServiceComponents) -> Result<HttpContext> {
+/// Builds the context of the admin API. This also writes the local token for the CLI to the data
+/// directory.
+pub(super) fn api_context(
+    node: &NodeResources<'_>,
+    components: &ServiceComponents,
+) -> Result<HttpContext> {
     let parts = &node.open.parts;
     let NodeState { directory, auth, stores, env, .. } = parts.clone();
     let token =
@@ -101,6 +105,14 @@ fn api_context(node: &NodeResources<'_>, components: &ServiceComponents) -> Resu
         updates: components.updates.control(),
         backups: Backups::new(Arc::new(backups)),
         mail: Arc::new(components.mail.clone()),
+        alerts: alerts::service(
+            parts,
+            &node.config.host,
+            &node.layout.data,
+            &components.mta,
+            &components.queue,
+        ),
+        queue_backlog: Default::default(),
         ready: ready(except_directory_on_full_disk(groups.clone())),
         groups,
         metrics: Arc::new(move || {

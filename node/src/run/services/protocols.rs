@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use anyhow::Result;
+use posthouse_api::HttpContext;
 use posthouse_auth::{ConnectionLimiter, ServerTls};
 use posthouse_datadir::Port;
 use posthouse_directory::{Directory, key};
@@ -38,8 +38,9 @@ impl ProtocolServers {
     pub(super) fn new(
         node: &NodeResources<'_>,
         components: &ServiceComponents,
+        api: Arc<HttpContext>,
         bound: &[(Port, SocketAddr)],
-    ) -> Result<Self> {
+    ) -> Self {
         let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
         let (host, tls) = (node.config.host.clone(), node.tls.clone());
         let smtp = posthouse_smtp::SmtpContext::new(components.mta.clone(), Default::default());
@@ -80,20 +81,20 @@ impl ProtocolServers {
         let mut addresses = bound.iter().copied().chain(node.config.addresses());
         let https = addresses.find(|(port, _)| *port == Port::Https);
         let https_port = https.map_or(443, |(_, address)| address.port());
-        Ok(Self {
+        Self {
             smtp: Arc::new(smtp),
             imap,
             pop3,
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
-            http: http::router(node, components)?,
+            http: http::router(node, components, api),
             plain_http: http::plain_router(node, https_port),
             http_limiter: ConnectionLimiter::new(),
             bound: components.bound.clone(),
             directory,
             https_port,
             tls,
-        })
+        }
     }
 
     /// Serves the protocol of `port` on `listener`.

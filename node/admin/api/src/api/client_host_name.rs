@@ -1,35 +1,29 @@
 //! The findings about the client host name. The health check of the directory connections reports
 //! missing Kerberos keys for it.
 
-use posthouse_api_types::StatusProblem;
+use posthouse_alerts::{Finding, kind};
 use posthouse_directory::key;
 
 use super::checklist::internal_ca_name;
 use crate::HttpContext;
 
-/// Returns the problems of the client host name. None of them is critical.
-pub(super) fn problems(context: &HttpContext) -> Option<StatusProblem> {
+pub(super) fn finding(context: &HttpContext) -> Option<Finding> {
     match context.directory.client_host_name() {
         Some(name) => missing_from_certificate(context, &name),
         None => missing_in_cluster(context),
     }
 }
 
-fn missing_in_cluster(context: &HttpContext) -> Option<StatusProblem> {
+fn missing_in_cluster(context: &HttpContext) -> Option<Finding> {
     let members = context.directory.nodes().iter().filter(|node| node.is_member()).count();
-    (members > 1 && context.directory.supports_client_settings()).then(|| StatusProblem {
-        grave: false,
-        message: "the cluster has no client host name, so automatically configured clients \
-            depend on one node"
-            .to_owned(),
-        remedy: "Create a DNS name that reaches the cluster, and enter it under System › Services \
-            (clients.host_name)."
-            .to_owned(),
-        page: "/services".to_owned(),
-    })
+    let message = "the cluster has no client host name, so automatically configured clients depend on one node";
+    let remedy = "Create a DNS name that reaches the cluster, and enter it under System › Services \
+        (clients.host_name).";
+    (members > 1 && context.directory.supports_client_settings())
+        .then(|| Finding::new(kind::CLIENT_NAME_MISSING, "", message, remedy))
 }
 
-fn missing_from_certificate(context: &HttpContext, name: &str) -> Option<StatusProblem> {
+fn missing_from_certificate(context: &HttpContext, name: &str) -> Option<Finding> {
     let presented = context.tls.certificate_info().filter(|found| !found.matches_host(name))?;
     // The node reissues a certificate of the built-in CA by itself within seconds.
     if internal_ca_name(context).is_some_and(|issuer| issuer == presented.issuer) {
@@ -41,13 +35,9 @@ fn missing_from_certificate(context: &HttpContext, name: &str) -> Option<StatusP
     } else {
         "Install a certificate that includes this name under System › TLS certificate."
     };
-    Some(StatusProblem {
-        grave: false,
-        message: format!(
-            "the TLS certificate does not cover the client host name {name}, so clients show a \
-             certificate warning"
-        ),
-        remedy: remedy.to_owned(),
-        page: "/certificate".to_owned(),
-    })
+    let message = format!(
+        "the TLS certificate does not cover the client host name {name}, so clients show a \
+         certificate warning"
+    );
+    Some(Finding::new(kind::CERTIFICATE_NAME, name, message, remedy))
 }

@@ -8,8 +8,9 @@ use std::{
 };
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{FailoverTest, FloatingAddressInput, FloatingAddressView, StatusProblem};
+use posthouse_api_types::{FailoverTest, FloatingAddressInput, FloatingAddressView};
 use posthouse_directory::{Change, FloatingAddresses, SettingChange, key, parse_host};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -208,46 +209,43 @@ async fn test_floating_address_failover(
 }
 
 /// Reports floating addresses without a holder, and nodes that cannot hold them.
-pub(super) async fn problems(context: &HttpContext) -> Vec<StatusProblem> {
-    context.cluster.floating_addresses().await.iter().flat_map(site_problems).collect()
+pub(super) async fn findings(context: &HttpContext) -> Vec<Finding> {
+    context.cluster.floating_addresses().await.iter().flat_map(site_findings).collect()
 }
 
-fn site_problems(view: &FloatingAddressView) -> Vec<StatusProblem> {
-    let subject = format!("the floating address {} of site {}", view.address_list(), view.site);
-    let problem = |critical, message, remedy: &str| StatusProblem {
-        grave: critical,
-        message,
-        remedy: remedy.to_owned(),
-        page: "/cluster".to_owned(),
-    };
+fn site_findings(view: &FloatingAddressView) -> Vec<Finding> {
+    let address = format!("the floating address {} of site {}", view.address_list(), view.site);
+    let unheld = |message, remedy| Finding::new(kind::ADDRESS_UNHELD, &view.site, message, remedy);
     if !view.active {
-        let message = format!("{subject} is inactive, because it was restored from a backup");
+        let message = format!("{address} is inactive, because it was restored from a backup");
         let remedy = "Make sure that the original cluster is shut down. Then save the address \
             again under System › Cluster › Floating address, or remove it.";
-        return vec![problem(true, message, remedy)];
+        return vec![unheld(message, remedy)];
     }
-    let mut problems = Vec::new();
+    let mut all = Vec::new();
     // A site that this node cannot reach at all keeps its address, so its holder is merely unknown.
     let is_known = view.nodes.is_empty() || view.nodes.iter().any(|node| node.reachable);
     if view.holder.is_none() && is_known {
         let remedy = "Check under System › Cluster › Floating address that a node is eligible, \
             and that a majority of the site's nodes is running.";
-        problems.push(problem(true, format!("no node holds {subject}"), remedy));
+        all.push(unheld(format!("no node holds {address}"), remedy));
     }
     // An unreachable node has a finding of its own.
     for node in view.nodes.iter().filter(|node| node.reachable) {
         if let Some(reason) = &node.reason {
             let message =
-                format!("node {} ({}) cannot hold {subject}: {reason}", node.id, node.host);
+                format!("node {} ({}) cannot hold {address}: {reason}", node.id, node.host);
             let remedy = "Correct the cause, so that the address can fail over to this node.";
-            problems.push(problem(false, message, remedy));
+            let finding = Finding::new(kind::ADDRESS_INELIGIBLE, &node.host, message, remedy);
+            all.push(finding.on_node(node.id));
         }
     }
-    problems
+    all
 }
 
 #[cfg(test)]
 mod tests {
+    use posthouse_alerts::Severity::{Critical, Warning};
     use posthouse_api_types::FloatingAddressNode;
 
     use super::*;
@@ -285,10 +283,10 @@ mod tests {
                 nodes: vec![node],
                 last_test: None,
             };
-            Vec::from_iter(site_problems(&view).iter().map(|problem| problem.grave))
+            Vec::from_iter(site_findings(&view).iter().map(|found| found.severity))
         };
-        assert_eq!(severities(None, true), [true, false]);
-        assert_eq!(severities(Some(1), true), [false]);
+        assert_eq!(severities(None, true), [Critical, Warning]);
+        assert_eq!(severities(Some(1), true), [Warning]);
         assert!(severities(None, false).is_empty());
     }
 }

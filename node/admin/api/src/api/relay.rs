@@ -193,7 +193,7 @@ async fn test_relay(
     Ok(Json(context.mail.test_relay(relay, sender, recipient).await))
 }
 
-fn is_address(text: &str) -> bool {
+pub(super) fn is_address(text: &str) -> bool {
     let plain = |c: char| c.is_ascii_graphic() && !"<>\"\\,;:()[]".contains(c);
     text.chars().all(plain)
         && text

@@ -17,9 +17,10 @@ use axum::{
     http::{StatusCode, header},
     response::IntoResponse,
 };
+use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    HandshakeFailureView, OrdersView, PresentedCertificate, StatusProblem, TlsInput, TlsView,
+    HandshakeFailureView, OrdersView, PresentedCertificate, TlsInput, TlsView,
 };
 use posthouse_auth::{CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_directory::{NodeInfo, key};
@@ -293,30 +294,18 @@ pub(super) async fn record_acme_consent(
 }
 
 /// Returns the certificate problems that administrators should see before clients are affected.
-pub(super) fn problems(context: &HttpContext) -> Vec<StatusProblem> {
-    let mut problems = Vec::new();
-    if let Some(ExpiryWarning { critical, message, remedy, .. }) = expiry_warning(context) {
-        problems.push(StatusProblem {
-            grave: critical,
-            message,
-            remedy,
-            page: "/certificate".to_owned(),
-        });
-    }
+pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
+    let mut all = Vec::from_iter(expiry_warning(context).map(ExpiryWarning::into_finding));
     if let Some(orders) = orders(context).filter(|orders| !orders.problem.is_empty()) {
-        problems.push(StatusProblem {
-            grave: false,
-            page: "/certificate".to_owned(),
-            message: format!("the ACME certificate order failed: {}", orders.problem),
-            remedy: match orders.failures > 0 && !orders.asks_consent {
-                true => {
-                    "The order is retried automatically. System › TLS certificate shows the \
-                    time of the next attempt."
-                }
-                false => "The order is retried when this is resolved.",
+        let remedy = match orders.failures > 0 && !orders.asks_consent {
+            true => {
+                "The order is retried automatically. System › TLS certificate shows the time of \
+                 the next attempt."
             }
-            .to_owned(),
-        });
+            false => "The order is retried when this is resolved.",
+        };
+        let message = format!("the ACME certificate order failed: {}", orders.problem);
+        all.push(Finding::new(kind::ACME_FAILED, "", message, remedy));
     }
-    problems
+    all
 }

@@ -1,7 +1,9 @@
 //! Validates the settings for trusted proxies, and reports proxies that they do not cover.
 
+use std::net::IpAddr;
+
 use axum::http::StatusCode;
-use posthouse_api_types::StatusProblem;
+use posthouse_alerts::{Finding, kind};
 use posthouse_directory::{key, parse_networks, proxy_services};
 
 use crate::{Caller, HttpContext, Problem};
@@ -75,19 +77,17 @@ fn check_lockout(
 }
 
 /// Reports the private addresses that appear to pass on mail from the Internet.
-pub(super) fn problems(context: &HttpContext) -> Vec<StatusProblem> {
-    let problem = |address| StatusProblem {
-        grave: true,
-        message: format!(
+pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
+    let remedy = "If the address belongs to a load balancer or proxy, enable the PROXY protocol on \
+        it and under System › Services. If it belongs to a mail server or gateway, add it to the \
+        trusted inbound gateways under Mail flow › Spam and antivirus. If it belongs to a \
+        firewall, turn off source NAT for port 25.";
+    let finding = |address: IpAddr| {
+        let message = format!(
             "the private address {address} delivers mail for many external domains, and this mail \
              bypasses the spam filter, DMARC and the attachment filter"
-        ),
-        remedy: "If the address belongs to a load balancer or proxy, enable the PROXY protocol on \
-                 it and under System › Services. If it belongs to a mail server or gateway, add \
-                 it to the trusted inbound gateways under Mail flow › Spam and antivirus. If it \
-                 belongs to a firewall, turn off source NAT for port 25."
-            .to_owned(),
-        page: "/services".to_owned(),
+        );
+        Finding::new(kind::HIDDEN_PROXY, &address.to_string(), message, remedy)
     };
-    context.mail.hidden_proxies().into_iter().map(problem).collect()
+    context.mail.hidden_proxies().into_iter().map(finding).collect()
 }

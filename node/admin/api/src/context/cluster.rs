@@ -3,6 +3,7 @@
 
 use std::{net::IpAddr, time::Duration};
 
+use posthouse_alerts::Finding;
 use posthouse_api_types::{
     ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList, ConnectionSearch,
     DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView, InviteView, MoveView,
@@ -55,6 +56,11 @@ pub trait ClusterControl: Send + Sync {
     /// Returns the full status. It queries the other nodes, waits at most two seconds for each, and
     /// leaves values unknown if no node reported them.
     fn status(&self) -> ClusterResult<ClusterStatus>;
+
+    /// Returns the warnings of [`Self::status`] as findings. The call uses cached reports.
+    fn findings(&self) -> BoxFuture<Vec<Finding>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
 
     /// The health of all other members. The call uses cached reports and never blocks.
     fn peers(&self) -> Vec<PeerHealth> {

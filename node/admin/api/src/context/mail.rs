@@ -13,9 +13,9 @@ use posthouse_directory::{DomainId, EtrnServer, Relay};
 pub trait MailControl: Send + Sync {
     /// Looks up the DNS records of a domain now.
     fn records(&self, domain: DomainId) -> BoxFuture<Vec<DnsRecordView>>;
-    /// Returns the records that were missing or wrong at the last check, as one sentence per
-    /// domain.
-    fn missing_records(&self) -> Vec<String>;
+    /// Returns each domain whose records were missing or wrong at the last check, with a sentence
+    /// that lists them.
+    fn missing_records(&self) -> Vec<(String, String)>;
     /// Returns whether the last check found all required records of the domain to be correct.
     fn has_verified_records(&self, domain: DomainId) -> bool;
     /// Returns the private addresses that deliver mail for many external domains to this node.
@@ -40,8 +40,8 @@ pub trait MailControl: Send + Sync {
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines>;
     /// Applies `change`, if there is one, on all nodes and returns their debug topics.
     fn debug_logging(&self, change: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging>;
-    /// Returns the filter's current problems, one sentence each.
-    fn problems(&self) -> Vec<String>;
+    /// Returns the name of each failing component of the filter, with a sentence about it.
+    fn problems(&self) -> Vec<(String, String)>;
 }
 
 /// A [`MailControl`] without a mail service, for tests.
@@ -53,7 +53,7 @@ impl MailControl for NoMail {
         Box::pin(ready(Vec::new()))
     }
 
-    fn missing_records(&self) -> Vec<String> {
+    fn missing_records(&self) -> Vec<(String, String)> {
         Vec::new()
     }
 
@@ -101,7 +101,7 @@ impl MailControl for NoMail {
         Box::pin(ready(DebugLogging::default()))
     }
 
-    fn problems(&self) -> Vec<String> {
+    fn problems(&self) -> Vec<(String, String)> {
         Vec::new()
     }
 }

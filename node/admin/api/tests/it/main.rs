@@ -4,6 +4,7 @@
 mod access;
 mod admin_networks;
 mod administration;
+mod alerts;
 mod calendars;
 mod certificates;
 mod client_host_name;

@@ -46,4 +46,5 @@ async fn cluster_warning_is_a_finding_that_links_to_the_cluster_page() {
     let problems = found["problems"].as_array().unwrap();
     let problem = problems.iter().find(|problem| problem["message"] == warning).unwrap();
     assert_eq!(problem["page"], "/cluster");
+    assert_eq!([&problem["kind"], &problem["subject"]], ["replica_missing", "1"]);
 }

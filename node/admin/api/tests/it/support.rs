@@ -147,7 +147,17 @@ impl TestNode {
             rcgen::CertificateParams::new(vec!["mail.example.test".to_owned()]).unwrap();
         let certificate = certificate.self_signed(&key).unwrap().pem();
         let tls = ServerTls::new(certificate.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
+        let alerts = posthouse_alerts::Alerts::new(posthouse_alerts::AlertsContext {
+            directory: directory.clone(),
+            auth: auth.clone(),
+            node: 1,
+            host: "mail.example.test".to_owned(),
+            data_dir: folder.to_owned(),
+            mailer: Arc::new(|_| Box::pin(async { Err("this node has no mail service".into()) })),
+        });
         let context = Arc::new(HttpContext {
+            alerts,
+            queue_backlog: Default::default(),
             tls,
             usage_cache: Default::default(),
             directory,

@@ -196,7 +196,7 @@ async fn virus_is_rejected_and_scanner_outage_defers_mail() {
     assert_eq!(counted, want.map(|what| (what.to_owned(), 1)));
     assert_eq!(site.mta.filter_problems().len(), 1);
     site.set(key::FILTER_SCANNERS, "\"\"").await;
-    assert_eq!(site.mta.filter_problems(), [""; 0], "there is no scanner to miss");
+    assert_eq!(site.mta.filter_problems(), [], "there is no scanner to miss");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -533,7 +533,7 @@ async fn clamd_rejects_viruses_on_every_path_and_outage_loses_no_mail() {
     let _clamd = Clamd::start(&socket).await;
     assert!(send(&site, TO, &clean).await.starts_with("250"));
     assert_eq!(counts(&site).await, (1, 0));
-    assert_eq!(site.mta.filter_problems(), [""; 0]);
+    assert_eq!(site.mta.filter_problems(), []);
 }
 
 /// Starts a server that sends `answer` once a request ends with `end`. Returns its address and a

@@ -6,6 +6,14 @@ use crate::{BackupAlert, BackupJob, BackupProgress, BackupReport, schedule::loca
 /// A backup is reported as missing if it has not started this long after its scheduled time.
 const OVERDUE_AFTER_MS: u64 = 2 * 3_600_000;
 
+impl BackupAlert {
+    /// Returns the word that classifies the problem: `foreign`, `failed`, `incomplete`, `missing`,
+    /// `damaged`, `lacking`, `untidy` or `rehearsal`. It follows the plan id in the key.
+    pub fn cause(&self) -> &str {
+        self.key.split(' ').nth(2).unwrap_or_default()
+    }
+}
+
 impl BackupPlans {
     /// Returns the alerts of all plans.
     pub fn alerts(&self) -> Vec<BackupAlert> {

@@ -22,25 +22,27 @@ impl Mta {
         prober.send_etrn(poll.server, &poll.domains).await
     }
 
-    /// Returns one sentence for each filter component that is currently failing.
-    pub fn filter_problems(&self) -> Vec<String> {
+    /// Returns the name of each filter component that is currently failing, and a description.
+    pub fn filter_problems(&self) -> Vec<(String, String)> {
         let lists = self.filter.dnsbl.problems().into_iter();
-        let mut problems: Vec<String> = lists
-            .map(|(list, reason)| format!("the DNSBL {list} is not in use: {reason}"))
+        let mut problems: Vec<_> = lists
+            .map(|(list, reason)| {
+                (list.to_string(), format!("the DNSBL {list} is not in use: {reason}"))
+            })
             .collect();
         if let Some((since, reason)) =
             self.filter.scanners.current_outage(&self.scanner_config().addresses)
         {
             let minutes = since.as_secs() / 60;
-            problems
-                .push(format!("no virus scanner has responded for {minutes} minutes: {reason}"));
+            let message = format!("no virus scanner has responded for {minutes} minutes: {reason}");
+            problems.push(("virus scanner".to_owned(), message));
         }
         for name in [
             posthouse_directory::key::FILTER_SCANNERS,
             posthouse_directory::key::FILTER_EXTERNAL_SCORER,
         ] {
             if let Err(error) = ScannerAddress::parse_list(&self.directory.text(name)) {
-                problems.push(format!("the setting {name} is invalid: {error}"));
+                problems.push((name.to_owned(), format!("the setting {name} is invalid: {error}")));
             }
         }
         problems

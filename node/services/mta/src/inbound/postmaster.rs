@@ -1,5 +1,5 @@
-//! Sends the server's own notifications to postmaster. That address resolves to its assigned owner
-//! in the primary domain, or else to the administrators' mailboxes.
+//! Sends the server's own notifications to a local address, by default to postmaster. That address
+//! resolves to its assigned owner in the primary domain, or else to the administrators' mailboxes.
 
 use posthouse_smtp_proto::{Address, BodyType, MailFrom, MailParameters, Reply};
 
@@ -11,15 +11,21 @@ use crate::{
 
 impl Mta {
     /// Delivers a notification like any other message. On success, a quorum has it on disk.
-    pub async fn notify_administrators(&self, subject: &str, text: &str) -> Result<(), String> {
-        let to = Address::postmaster(&self.directory.cluster_name());
+    pub async fn notify(&self, to: Option<&str>, subject: &str, text: &str) -> Result<(), String> {
+        let postmaster = Address::postmaster(&self.directory.cluster_name());
+        let from = postmaster.to_string();
+        let to = match to {
+            Some(to) => Address::parse(to).ok_or("the address is invalid")?.address,
+            None => postmaster,
+        };
         let refused =
             |reply: Reply| format!("the notification was rejected with code {}", reply.code());
         let targets = self.targets(false, &to).map_err(refused)?;
         let (id, at) = (self.env.random.u128(), self.env.clock.now());
-        let own = to.to_string();
+        let mailbox = to.to_string();
         let message =
-            Notification { host: &self.host, id, at, from: &own, to: &own, subject, text }.build();
+            Notification { host: &self.host, id, at, from: &from, to: &mailbox, subject, text }
+                .build();
         let parameters =
             MailParameters { body: BodyType::EightBitMime, ..MailParameters::default() };
         // The message has the null sender, so no DSN is requested.

@@ -3,6 +3,7 @@
 use std::{sync::Weak, time::Duration};
 
 use bytes::Bytes;
+use posthouse_alerts::announce_restart;
 use posthouse_api_types::UpdateRound;
 use posthouse_cluster::{
     NodeId,
@@ -133,6 +134,7 @@ impl UpdateManager {
                 }
                 tracing::info!(target: "operation", %from, version,
                     "restarting this machine to boot an update");
+                announce_restart(self.cluster.directory(), self.cluster.parts.node).await;
                 let result = self
                     .host
                     .request_version(update_protocol::UpdateRequest::Restart, None, |_| {})

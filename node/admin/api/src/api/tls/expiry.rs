@@ -1,5 +1,6 @@
-//! The warning about an expiring certificate, which the web UI and the notification mail share.
+//! The warning about an expiring certificate, which the web UI and the alerts share.
 
+use posthouse_alerts::{Finding, kind};
 use posthouse_auth::{Authenticator, CertificateInfo};
 use posthouse_directory::{Directory, key};
 
@@ -8,8 +9,8 @@ use super::{INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET};
 /// A warning that the certificate presented to clients expires soon or has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiryWarning {
-    /// How urgent the warning is; see [`CertificateInfo::expiry_urgency`].
-    pub urgency: u8,
+    /// The fingerprint of the certificate.
+    pub fingerprint: String,
     /// Whether clients are about to reject the certificate.
     pub critical: bool,
     /// The warning text.
@@ -55,6 +56,14 @@ impl ExpiryWarning {
                  data directory."
             }
         };
-        Some(Self { urgency, critical, message, remedy: remedy.to_owned() })
+        let fingerprint = presented.fingerprint.clone();
+        Some(Self { fingerprint, critical, message, remedy: remedy.to_owned() })
+    }
+
+    /// The subject is the fingerprint, so that a certificate that several nodes present is reported
+    /// once.
+    pub fn into_finding(self) -> Finding {
+        Finding::new(kind::CERTIFICATE_EXPIRY, &self.fingerprint, self.message, &self.remedy)
+            .critical_if(self.critical)
     }
 }

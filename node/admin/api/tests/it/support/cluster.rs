@@ -2,10 +2,12 @@
 
 use std::{sync::Mutex, time::Duration};
 
+use posthouse_alerts::{Finding, kind};
 use posthouse_api::{ClusterControl, ClusterResult, NoCluster};
 use posthouse_api_types::{
     ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, InviteView, MoveView, NewInvite,
 };
+use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::Actor;
 use uuid::Uuid;
 
@@ -38,6 +40,12 @@ impl ClusterControl for FakeCluster {
 
     fn status(&self) -> ClusterResult<ClusterStatus> {
         self.snapshot().status()
+    }
+
+    fn findings(&self) -> BoxFuture<Vec<Finding>> {
+        let finding = |text| Finding::new(kind::REPLICA_MISSING, "1", text, "Add a node.");
+        let all = self.snapshot().status.warnings.into_iter().map(finding).collect();
+        Box::pin(std::future::ready(all))
     }
 
     fn invite(

@@ -1,0 +1,258 @@
+//! Active alerts, alert channels and silences.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_alerts::{Channel, ChannelKind, Finding, Silence, kind, validate_url};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{
+    AlertChannelInput, AlertChannelView, AlertDeliveryResult, AlertSilenceInput, AlertSilenceView,
+    AlertView,
+};
+use posthouse_directory::{Change, new_id};
+use uuid::Uuid;
+
+use super::{
+    findings::findings,
+    relay::{apply_audited, is_address},
+};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+
+const MAX_ADDRESSES: usize = 20;
+const MAX_SILENCE_MINUTES: u32 = 365 * 24 * 60;
+
+/// Lists the findings that this node observes, critical ones first.
+#[operation(GET "/alerts", Read, tag = "status")]
+async fn list_alerts(State(context): State<Arc<HttpContext>>) -> Json<Vec<AlertView>> {
+    let (silences, now) = (context.alerts.silences(), context.env.clock.now());
+    let view = |finding: Finding| AlertView {
+        silenced: silences.iter().any(|(_, silence)| silence.covers(&finding, now)),
+        problem: finding.into(),
+    };
+    Json(findings(&context).await.into_iter().map(view).collect())
+}
+
+/// Lists the kinds of findings.
+#[operation(GET "/alerts/kinds", Read, tag = "status")]
+async fn list_alert_kinds() -> Json<Vec<String>> {
+    Json(kind_names())
+}
+
+fn kind_names() -> Vec<String> {
+    kind::ALL.iter().map(|kind| kind.name.to_owned()).collect()
+}
+
+fn channel_view(context: &HttpContext, (id, channel): (Uuid, Channel)) -> AlertChannelView {
+    AlertChannelView {
+        id,
+        last_result: context.alerts.last_result(id, &channel),
+        built_in: id == Channel::BUILT_IN,
+        name: channel.name,
+        kind: channel.kind,
+        min_severity: channel.min_severity,
+        addresses: channel.addresses,
+        disabled: channel.disabled,
+    }
+}
+
+fn find_channel(context: &HttpContext, id: Uuid) -> Result<Channel, Problem> {
+    let found = context.alerts.channels().into_iter().find(|(other, _)| *other == id);
+    found.map(|(_, channel)| channel).ok_or_else(|| Problem::not_found("alert channel"))
+}
+
+fn validate_addresses(input: &AlertChannelInput) -> Result<Vec<String>, Problem> {
+    let mut addresses = validate::lines("addresses", &input.addresses)?;
+    addresses.sort();
+    addresses.dedup();
+    let error = match addresses.iter().find(|address| !is_address(address)) {
+        Some(address) => format!("{address:?} is not a valid address, such as name@example.com"),
+        None if addresses.len() > MAX_ADDRESSES => {
+            format!("enter at most {MAX_ADDRESSES} addresses")
+        }
+        None if input.kind != ChannelKind::Mail && !addresses.is_empty() => {
+            "only a mail channel has addresses".to_owned()
+        }
+        None => return Ok(addresses),
+    };
+    Err(Problem::invalid("addresses", error))
+}
+
+/// Validates and encrypts the URL, or returns the stored one if none is given.
+fn sealed_url(
+    context: &HttpContext,
+    input: &AlertChannelInput,
+    before: Option<Channel>,
+) -> Result<Vec<u8>, Problem> {
+    let url = input.url.as_deref().map(str::trim).filter(|url| !url.is_empty());
+    match (input.kind, url, before) {
+        (ChannelKind::Mail, None, _) => Ok(Vec::new()),
+        (ChannelKind::Mail, Some(_), _) => {
+            Err(Problem::invalid("url", "a mail channel has no URL"))
+        }
+        (_, Some(url), _) => {
+            validate_url(url).map_err(|error| Problem::invalid("url", error))?;
+            Ok(context.auth.seal(Channel::SECRET_CONTEXT, url.as_bytes()))
+        }
+        (_, None, Some(before)) => Ok(before.sealed_url),
+        (_, None, None) => Err(Problem::invalid("url", "a URL is required")),
+    }
+}
+
+async fn put_channel(
+    context: &HttpContext,
+    caller: Caller,
+    (id, before): (Uuid, Option<Channel>),
+    input: AlertChannelInput,
+) -> Result<Json<AlertChannelView>, Problem> {
+    let name = validate::line("name", &input.name)?;
+    if name.is_empty() {
+        return Err(Problem::invalid("name", "a name is required"));
+    }
+    let channels = context.alerts.channels();
+    if channels.iter().any(|(other, it)| *other != id && it.name.eq_ignore_ascii_case(&name)) {
+        return Err(Problem::invalid("name", "another alert channel has this name"));
+    }
+    if before.as_ref().is_some_and(|before| before.kind != input.kind) {
+        return Err(Problem::invalid("kind", "the kind cannot be changed: add another channel"));
+    }
+    let channel = Channel {
+        name,
+        kind: input.kind,
+        min_severity: input.min_severity,
+        addresses: validate_addresses(&input)?,
+        sealed_url: sealed_url(context, &input, before)?,
+        disabled: input.disabled,
+    };
+    let state = if channel.disabled { "disabled" } else { "enabled" };
+    let text = format!("saved the alert channel {} ({state})", channel.name);
+    apply_audited(context, caller, Change::put(id, &channel), text).await?;
+    Ok(Json(channel_view(context, (id, channel))))
+}
+
+/// Lists the alert channels, each with the result of its last attempt.
+#[operation(GET "/alerts/channels", Read, tag = "status")]
+async fn list_alert_channels(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<Vec<AlertChannelView>> {
+    Json(context.alerts.channels().into_iter().map(|one| channel_view(&context, one)).collect())
+}
+
+/// Adds an alert channel.
+#[operation(POST "/alerts/channels", Full, tag = "status",
+    responses((status = 201, body = AlertChannelView)))]
+async fn create_alert_channel(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<AlertChannelInput>,
+) -> Result<(StatusCode, Json<AlertChannelView>), Problem> {
+    Ok((StatusCode::CREATED, put_channel(&context, caller, (new_id(), None), input).await?))
+}
+
+/// Updates an alert channel.
+#[operation(PUT "/alerts/channels/{id}", Full, tag = "status")]
+async fn update_alert_channel(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<AlertChannelInput>,
+) -> Result<Json<AlertChannelView>, Problem> {
+    let before = find_channel(&context, id)?;
+    put_channel(&context, caller, (id, Some(before)), input).await
+}
+
+/// Removes an alert channel.
+#[operation(DELETE "/alerts/channels/{id}", Full, tag = "status", responses((status = 204)))]
+async fn remove_alert_channel(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<StatusCode, Problem> {
+    if id == Channel::BUILT_IN {
+        return Err(Problem::invalid("id", "the built-in channel cannot be removed")
+            .remedy("Disable it instead."));
+    }
+    let name = match context.directory.get::<Channel>(id) {
+        Ok(channel) => channel.ok_or_else(|| Problem::not_found("alert channel"))?.name,
+        Err(_) => id.to_string(),
+    };
+    let text = format!("removed the alert channel {name}");
+    apply_audited(&context, caller, Change::remove::<Channel>(id), text).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Sends a test message or a heartbeat from this node, and reports whether the receiving server
+/// accepted it.
+#[operation(POST "/alerts/channels/{id}/test", Full, without_quorum, tag = "status")]
+async fn test_alert_channel(
+    State(context): State<Arc<HttpContext>>,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<AlertDeliveryResult>, Problem> {
+    let channel = find_channel(&context, id)?;
+    Ok(Json(context.alerts.test(id, &channel, &context.public_url()).await))
+}
+
+fn silence_view((id, silence): (Uuid, Silence)) -> AlertSilenceView {
+    let Silence { kind, subject, expires, comment } = silence;
+    AlertSilenceView { id, kind, subject, expires: expires.0, comment }
+}
+
+/// Lists the silences that have not expired.
+#[operation(GET "/alerts/silences", Read, tag = "status")]
+async fn list_alert_silences(
+    State(context): State<Arc<HttpContext>>,
+) -> Json<Vec<AlertSilenceView>> {
+    Json(context.alerts.silences().into_iter().map(silence_view).collect())
+}
+
+/// Suppresses the alerts of one kind for a limited time. The findings remain in the status and in
+/// the metrics.
+#[operation(POST "/alerts/silences", Full, tag = "status",
+    responses((status = 201, body = AlertSilenceView)))]
+async fn create_alert_silence(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<AlertSilenceInput>,
+) -> Result<(StatusCode, Json<AlertSilenceView>), Problem> {
+    if kind::by_name(&input.kind).is_none() {
+        return Err(Problem::invalid("kind", "there is no such kind of alert")
+            .remedy(format!("Use one of: {}.", kind_names().join(", "))));
+    }
+    if !(1..=MAX_SILENCE_MINUTES).contains(&input.minutes) {
+        return Err(Problem::invalid("minutes", "a silence lasts from 1 minute to 365 days"));
+    }
+    let (id, now) = (new_id(), context.env.clock.now());
+    let silence = Silence {
+        kind: input.kind,
+        subject: validate::line("subject", &input.subject)?,
+        expires: now.after(Duration::from_secs(u64::from(input.minutes) * 60)),
+        comment: validate::line("comment", &input.comment)?,
+    };
+    // Nothing else removes expired silences.
+    let expired = context.directory.get_all::<Silence>().into_iter();
+    let expired = expired.filter(|(_, old)| old.expires <= now);
+    let mut changes: Vec<_> = expired.map(|(id, _)| Change::remove::<Silence>(id)).collect();
+    let text = format!("silenced {} for {} minutes", describe(&silence), input.minutes);
+    changes.extend([Change::put(id, &silence), Change::Audit(text)]);
+    context.directory.change(caller.actor, Change::All(changes)).await?;
+    Ok((StatusCode::CREATED, Json(silence_view((id, silence)))))
+}
+
+/// Ends a silence.
+#[operation(DELETE "/alerts/silences/{id}", Full, tag = "status", responses((status = 204)))]
+async fn remove_alert_silence(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<StatusCode, Problem> {
+    let name = match context.directory.get::<Silence>(id) {
+        Ok(silence) => describe(&silence.ok_or_else(|| Problem::not_found("silence"))?),
+        Err(_) => id.to_string(),
+    };
+    let text = format!("ended the silence of {name}");
+    apply_audited(&context, caller, Change::remove::<Silence>(id), text).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn describe(silence: &Silence) -> String {
+    format!("the alert {} {}", silence.kind, silence.subject).trim_end().to_owned()
+}

@@ -1,0 +1,73 @@
+//! The findings about directory connections, domain membership, access rules and the keytab.
+
+use posthouse_alerts::{Finding, kind};
+use posthouse_auth::membership::HealthProblem;
+use posthouse_directory::SourceSpec;
+
+use crate::{
+    HttpContext,
+    api::{credentials, domain_join},
+};
+
+/// The maximum number of sync conflicts that are reported individually for one source.
+const MAX_CONFLICTS: usize = 5;
+
+pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
+    let mut all = Vec::new();
+    let sources = context.directory.sources();
+    for source in sources.iter().filter(|source| source.enabled) {
+        if !source.problem.is_empty() {
+            // This is critical, because users who were removed from the directory can still log in
+            // here.
+            let message = format!("directory connection {}: {}", source.name, source.problem);
+            let remedy = "Open the connection under Authentication › Directories and test it.";
+            all.push(Finding::new(kind::DIRECTORY_SYNC_FAILED, &source.name, message, remedy));
+        }
+        all.extend(sync_conflicts(context, source));
+    }
+    for HealthProblem { subject, critical, message, remedy } in
+        domain_join::open_membership(context).problems()
+    {
+        let finding = Finding::new(kind::DOMAIN_MEMBERSHIP, &subject, message, &remedy);
+        all.push(finding.critical_if(critical));
+    }
+    for (rule, group) in credentials::group_access_rules(context) {
+        if !rule.disabled && context.directory.account(group).is_none() {
+            let message = format!(
+                "the access rule {:?} refers to a deleted group and has no effect",
+                rule.name
+            );
+            let remedy = "Assign another group to the rule, or delete the rule.";
+            all.push(Finding::new(kind::ACCESS_RULE_ORPHANED, &rule.name, message, remedy));
+        }
+    }
+    if !sources.is_empty() && context.auth.keytab().is_empty() {
+        let message = "no keytab is installed, so users cannot sign in with Kerberos";
+        let remedy =
+            "Create a keytab in the directory, and upload it under Authentication › Kerberos.";
+        all.push(Finding::new(kind::KEYTAB_MISSING, "", message, remedy));
+    }
+    all
+}
+
+/// Reports the accounts that lack a name or address which their source assigns to them. The
+/// findings share a subject, so they raise one alert.
+fn sync_conflicts(context: &HttpContext, source: &SourceSpec) -> Vec<Finding> {
+    let finding = |text: &str, remedy: &str| {
+        let message = format!("directory connection {}: {text}", source.name);
+        Finding::new(kind::DIRECTORY_CONFLICT, &source.name, message, remedy)
+    };
+    let mut conflicts = context.directory.conflicts(source.id);
+    conflicts.retain(|conflict| !conflict.decided_by_source);
+    let listed = conflicts.iter().take(MAX_CONFLICTS);
+    let mut all: Vec<_> = listed.map(|one| finding(&one.message, &one.remedy)).collect();
+    if conflicts.len() > MAX_CONFLICTS {
+        let omitted = conflicts.len() - MAX_CONFLICTS;
+        all.push(finding(
+            &format!("{omitted} more accounts have name or address conflicts"),
+            "Synchronise the connection under Authentication › Directories to list them, or run \
+             posthouse source list.",
+        ));
+    }
+    all
+}

@@ -1,0 +1,95 @@
+//! Scans the queue, and reports mail that has been waiting for long.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use parking_lot::Mutex;
+use posthouse_alerts::{Finding, kind};
+use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_store::{Request, Response, SpoolId};
+
+use crate::HttpContext;
+
+/// The timeout for reading the queue of one store.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The number of queued messages at which counting stops.
+const MAX_COUNTED_QUEUE: u32 = 1000;
+/// The age from which a message counts as delayed. Greylisting ends well before that.
+const DELAYED_AFTER: Duration = Duration::from_secs(3600);
+
+/// The number of delayed messages in each store at its last successful scan.
+#[derive(Default)]
+pub struct QueueBacklog(Mutex<BTreeMap<GroupId, usize>>);
+
+impl QueueBacklog {
+    fn record(&self, store: GroupId, accepted: impl Iterator<Item = Timestamp>, now: Timestamp) {
+        self.0.lock().insert(store, accepted.filter(|at| now.since(*at) > DELAYED_AFTER).count());
+    }
+
+    pub(super) fn finding(&self) -> Option<Finding> {
+        let message = match self.0.lock().values().sum::<usize>() {
+            0 => return None,
+            1 => "1 message has been queued for more than an hour".to_owned(),
+            count => format!("{count} messages have been queued for more than an hour"),
+        };
+        let remedy = "Open Mail flow › Queue, which shows the last error for each recipient.";
+        Some(Finding::new(kind::QUEUE_DELAYED, "", message, remedy))
+    }
+}
+
+#[derive(Default)]
+pub(in crate::api) struct QueueSummary {
+    /// The number of messages, up to [`MAX_COUNTED_QUEUE`].
+    pub(in crate::api) count: usize,
+    /// When the oldest message was accepted.
+    pub(in crate::api) oldest: Option<u64>,
+    /// Whether a store did not respond.
+    pub(in crate::api) is_incomplete: bool,
+}
+
+/// Scans the queue to update the finding about delayed mail. It waits for unreachable stores.
+pub async fn refresh_queue_backlog(context: &HttpContext) {
+    queue_summary(context).await;
+}
+
+/// Queries each store separately, so that a long queue in one store cannot hide an older message
+/// in another. It also updates the [`QueueBacklog`].
+pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary {
+    let (stores, all) = (context.stores.with_timeout(QUEUE_TIMEOUT), context.stores.all());
+    let (backlog, now) = (&context.queue_backlog, context.env.clock.now());
+    backlog.0.lock().retain(|store, _| all.contains(store));
+    let mut summary = QueueSummary::default();
+    for store in all {
+        let request =
+            Request::Spool { after: SpoolId::base(store), limit: MAX_COUNTED_QUEUE, due: None };
+        let Ok(Response::Spool(entries)) = stores.request_in(store, request).await else {
+            summary.is_incomplete = true;
+            continue;
+        };
+        backlog.record(store, entries.iter().map(|entry| entry.accepted), now);
+        summary.count = (summary.count + entries.len()).min(MAX_COUNTED_QUEUE as usize);
+        summary.oldest = entries.iter().map(|entry| entry.accepted.0).chain(summary.oldest).min();
+    }
+    summary
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finding_counts_old_messages_of_all_stores_under_one_key() {
+        let (backlog, now) = (QueueBacklog::default(), Timestamp(4_000_000));
+        let scan = |store, accepted: &[u64]| {
+            backlog.record(GroupId(store), accepted.iter().copied().map(Timestamp), now);
+            backlog.finding()
+        };
+        assert_eq!(scan(1, &[500_000]), None);
+        let (one, three) = (scan(1, &[0, 500_000]).unwrap(), scan(2, &[1, 2]).unwrap());
+        assert!(
+            one.message.starts_with("1 message has") && three.message.starts_with("3 messages")
+        );
+        assert_eq!(one.key(), three.key());
+        scan(1, &[]);
+        assert_eq!(scan(2, &[]), None);
+    }
+}

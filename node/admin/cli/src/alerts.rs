@@ -1,0 +1,271 @@
+//! `posthouse alert`: active alerts, alert channels and silences.
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::{Args, Subcommand, ValueEnum};
+use posthouse_api_types::{
+    AlertChannelInput, AlertChannelKind, AlertChannelView, AlertDeliveryResult, AlertSeverity,
+    AlertSilenceInput, AlertSilenceView, AlertView,
+};
+use serde_json::json;
+use uuid::Uuid;
+
+use super::{
+    CliSession,
+    output::{TableColumn, sanitized},
+    relay::password,
+    time::format_utc,
+    units,
+};
+
+const ALERT_COLUMNS: &[TableColumn<AlertView>] = &[
+    ("SEVERITY", |alert| json!(if alert.problem.grave { "critical" } else { "warning" })),
+    ("KIND", |alert| json!(alert.problem.kind)),
+    ("SUBJECT", |alert| json!(alert.problem.subject)),
+    ("SILENCED", |alert| json!(alert.silenced)),
+    ("PROBLEM", |alert| json!(alert.problem.message)),
+];
+
+const CHANNEL_COLUMNS: &[TableColumn<AlertChannelView>] = &[
+    ("NAME", |channel| json!(channel.name)),
+    ("KIND", |channel| json!(channel.kind)),
+    ("MIN SEVERITY", |channel| json!(channel.min_severity)),
+    ("ADDRESSES", |channel| json!(channel.addresses)),
+    ("ENABLED", |channel| json!(!channel.disabled)),
+    ("LAST ATTEMPT", |channel| json!(channel.last_result.as_ref().map(|last| format_utc(last.at)))),
+    ("ACCEPTED", |channel| json!(channel.last_result.as_ref().map(|last| last.accepted))),
+    ("ERROR", |channel| json!(channel.last_result.as_ref().map(|last| &last.error))),
+];
+
+const SILENCE_COLUMNS: &[TableColumn<AlertSilenceView>] = &[
+    ("ID", |silence| json!(silence.id)),
+    ("KIND", |silence| json!(silence.kind)),
+    ("SUBJECT", |silence| json!(silence.subject)),
+    ("EXPIRES", |silence| json!(format_utc(silence.expires))),
+    ("COMMENT", |silence| json!(silence.comment)),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum AlertCommand {
+    /// List the problems that this node observes.
+    List,
+    /// Manage the mail addresses, webhooks and heartbeat URLs that receive alerts.
+    #[command(subcommand)]
+    Channel(ChannelCommand),
+    /// Suppress alerts for a limited time.
+    #[command(subcommand)]
+    Silence(SilenceCommand),
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum KindArgument {
+    Mail,
+    Teams,
+    Slack,
+    Json,
+    Heartbeat,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum SeverityArgument {
+    Warning,
+    Critical,
+}
+
+/// The settings of a channel that can be changed.
+#[derive(Debug, Args)]
+pub struct ChannelOptions {
+    /// A recipient of a mail channel. Can be repeated. Defaults to the administrators.
+    #[arg(long = "to", value_name = "ADDRESS")]
+    addresses: Vec<String>,
+    /// The lowest severity that the channel receives. Defaults to warning.
+    #[arg(long, value_enum)]
+    min_severity: Option<SeverityArgument>,
+    /// Read the URL of a webhook or heartbeat from standard input.
+    #[arg(long)]
+    url_stdin: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ChannelCommand {
+    /// List the channels and their last results.
+    List,
+    /// Add a channel. The URL of a webhook or heartbeat is a secret, so it is prompted for.
+    #[command(after_help = "Examples:\n  posthouse alert channel add on-call --kind mail --to \
+                            oncall@example.net\n  posthouse alert channel add operations --kind \
+                            teams --min-severity critical")]
+    Add {
+        /// A unique name.
+        name: String,
+        /// How the channel delivers alerts.
+        #[arg(long, value_enum)]
+        kind: KindArgument,
+        #[command(flatten)]
+        options: ChannelOptions,
+    },
+    /// Change a channel. Settings that are not specified are kept.
+    Set {
+        /// Name or id of the channel.
+        channel: String,
+        #[command(flatten)]
+        options: ChannelOptions,
+        /// Enable or disable the channel.
+        #[arg(long)]
+        enabled: Option<bool>,
+    },
+    /// Send a test message, and report whether the receiving server accepted it.
+    Test {
+        /// Name or id of the channel.
+        channel: String,
+    },
+    /// Remove a channel.
+    Remove {
+        /// Name or id of the channel.
+        channel: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum SilenceCommand {
+    /// List the silences that have not expired.
+    List,
+    /// Suppress the alerts of one kind.
+    #[command(after_help = "Example:\n  posthouse alert silence add node_unreachable --subject \
+                            mail3.example.com --for 4h --comment 'disk replacement'")]
+    Add {
+        /// The kind of alert, as `posthouse alert list` shows it.
+        kind: String,
+        /// Suppress only the alerts about this subject, such as a host name.
+        #[arg(long, default_value = "")]
+        subject: String,
+        /// Duration in minutes, or with a unit such as 4h or 30d.
+        #[arg(long = "for", value_name = "DURATION", value_parser = units::parse_minutes)]
+        minutes: u32,
+        /// The reason for the silence.
+        #[arg(long, default_value = "")]
+        comment: String,
+    },
+    /// End a silence.
+    Remove {
+        /// The id that `posthouse alert silence list` shows.
+        id: Uuid,
+    },
+}
+
+pub(super) async fn alert(session: &CliSession, command: AlertCommand) -> Result<()> {
+    match command {
+        AlertCommand::List => {
+            let alerts = session.get_as::<Vec<AlertView>>("alerts").await?;
+            session.print_rows(&alerts.json, &alerts.body, None, ALERT_COLUMNS)
+        }
+        AlertCommand::Channel(command) => channel(session, command).await,
+        AlertCommand::Silence(command) => silence(session, command).await,
+    }
+}
+
+async fn channel(session: &CliSession, command: ChannelCommand) -> Result<()> {
+    match command {
+        ChannelCommand::List => {
+            let channels = session.get_as::<Vec<AlertChannelView>>("alerts/channels").await?;
+            session.print_rows(&channels.json, &channels.body, None, CHANNEL_COLUMNS)
+        }
+        ChannelCommand::Add { name, kind, options } => add(session, name, kind, options).await,
+        ChannelCommand::Set { channel, options, enabled } => {
+            let AlertChannelView { id, name, kind, min_severity, addresses, disabled, .. } =
+                find(session, &channel).await?;
+            let disabled = enabled.map_or(disabled, |enabled| !enabled);
+            let input =
+                AlertChannelInput { name, kind, min_severity, addresses, url: None, disabled };
+            let path = format!("alerts/channels/{id}");
+            let saved = session.put_as::<AlertChannelView>(&path, &options.apply(input)?).await?;
+            session.print_success("The channel was changed.", &saved.json)
+        }
+        ChannelCommand::Test { channel } => {
+            let path = format!("alerts/channels/{}/test", find(session, &channel).await?.id);
+            let result = session.post_as::<AlertDeliveryResult>(&path, &json!({})).await?;
+            if result.accepted || session.json {
+                let text = "The test was accepted. Check that it arrives.";
+                session.print_success(text, &result.json)?;
+            }
+            ensure!(result.accepted, "the test failed: {}", sanitized(&result.error));
+            Ok(())
+        }
+        ChannelCommand::Remove { channel } => {
+            let path = format!("alerts/channels/{}", find(session, &channel).await?.id);
+            session.print_success("The channel was removed.", &session.delete(&path).await?)
+        }
+    }
+}
+
+async fn add(
+    session: &CliSession,
+    name: String,
+    kind: KindArgument,
+    options: ChannelOptions,
+) -> Result<()> {
+    let kind = match kind {
+        KindArgument::Mail => AlertChannelKind::Mail,
+        KindArgument::Teams => AlertChannelKind::Teams,
+        KindArgument::Slack => AlertChannelKind::Slack,
+        KindArgument::Json => AlertChannelKind::Json,
+        KindArgument::Heartbeat => AlertChannelKind::Heartbeat,
+    };
+    let (min_severity, addresses) = (AlertSeverity::default(), Vec::new());
+    let input =
+        AlertChannelInput { name, kind, min_severity, addresses, url: None, disabled: false };
+    let mut input = options.apply(input)?;
+    if kind != AlertChannelKind::Mail && input.url.is_none() {
+        let url = rpassword::prompt_password("URL: ");
+        input.url =
+            Some(url.context("cannot prompt for the URL without a terminal: use --url-stdin")?);
+    }
+    let created = session.post_as::<AlertChannelView>("alerts/channels", &input).await?;
+    let text = "The channel was added. Test it with posthouse alert channel test.";
+    session.print_success(text, &created.json)
+}
+
+impl ChannelOptions {
+    /// Overrides the settings in `input` with those that were specified.
+    fn apply(self, mut input: AlertChannelInput) -> Result<AlertChannelInput> {
+        if !self.addresses.is_empty() {
+            input.addresses = self.addresses;
+        }
+        input.min_severity = match self.min_severity {
+            Some(SeverityArgument::Warning) => AlertSeverity::Warning,
+            Some(SeverityArgument::Critical) => AlertSeverity::Critical,
+            None => input.min_severity,
+        };
+        if self.url_stdin {
+            input.url = Some(password(&input.name, true)?);
+        }
+        Ok(input)
+    }
+}
+
+async fn find(session: &CliSession, wanted: &str) -> Result<AlertChannelView> {
+    let all = session.get_as::<Vec<AlertChannelView>>("alerts/channels").await?.body;
+    let is_wanted = |one: &AlertChannelView| {
+        one.name.eq_ignore_ascii_case(wanted) || one.id.to_string() == wanted
+    };
+    match all.into_iter().find(is_wanted) {
+        Some(channel) => Ok(channel),
+        None => bail!("there is no alert channel {wanted:?}: see posthouse alert channel list"),
+    }
+}
+
+async fn silence(session: &CliSession, command: SilenceCommand) -> Result<()> {
+    match command {
+        SilenceCommand::List => {
+            let silences = session.get_as::<Vec<AlertSilenceView>>("alerts/silences").await?;
+            session.print_rows(&silences.json, &silences.body, None, SILENCE_COLUMNS)
+        }
+        SilenceCommand::Add { kind, subject, minutes, comment } => {
+            let input = AlertSilenceInput { kind, subject, minutes, comment };
+            let created = session.post_as::<AlertSilenceView>("alerts/silences", &input).await?;
+            session.print_success(&format!("The silence {} was added.", created.id), &created.json)
+        }
+        SilenceCommand::Remove { id } => {
+            let response = session.delete(&format!("alerts/silences/{id}")).await?;
+            session.print_success("The silence has ended.", &response)
+        }
+    }
+}

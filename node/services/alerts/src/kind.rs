@@ -1,0 +1,170 @@
+//! The table of finding kinds. Their names appear in the API, in metrics, in webhook requests and in
+//! stored silences, so they must never change.
+
+use std::time::Duration;
+
+use crate::Severity::{self, Critical, Warning};
+use Delay::{Fixed, NodeDown};
+use Visibility::{Local, Shared};
+
+/// A class of findings, and the rules for reporting them.
+#[derive(Debug)]
+pub struct Kind {
+    pub name: &'static str,
+    pub title: &'static str,
+    /// The path of the admin console page for the remedy.
+    pub page: &'static str,
+    pub(crate) severity: Severity,
+    pub(crate) visibility: Visibility,
+    pub(crate) delay: Delay,
+    /// The kinds that explain this one. While such a finding exists, this one is not reported.
+    pub(crate) causes: &'static [&'static Kind],
+}
+
+impl PartialEq for Kind {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for Kind {}
+
+/// Which nodes observe a finding, and therefore which node reports it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Visibility {
+    /// All nodes observe it, and the coordinator reports it.
+    Shared,
+    /// Other nodes may not observe it, so any node that does may report it.
+    Local,
+}
+
+/// How long a finding must last before it is reported.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Delay {
+    Fixed(Duration),
+    /// The setting `alerts.node_down_seconds`.
+    NodeDown,
+}
+
+/// This delay only ensures that a finding is observed more than once.
+const AT_ONCE: Delay = Fixed(Duration::from_secs(5));
+/// This delay is several times as long as an election.
+const AFTER_ELECTION: Delay = Fixed(Duration::from_secs(10));
+const FIVE_MINUTES: Delay = Fixed(Duration::from_secs(5 * 60));
+const QUARTER_HOUR: Delay = Fixed(Duration::from_secs(15 * 60));
+const HOUR: Delay = Fixed(Duration::from_secs(3600));
+/// The delay for tasks that are normally open while a new installation is being configured.
+const DAY: Delay = Fixed(Duration::from_secs(24 * 3600));
+
+const LOST_NODE: &[&Kind] = &[NODE_UNREACHABLE, NO_QUORUM];
+const LOST_NODE_OR_DISK: &[&Kind] = &[NODE_UNREACHABLE, NO_QUORUM, DISK_FULL, NODE_DEGRADED];
+
+macro_rules! kinds {
+    ($($id:ident: $name:literal, $title:literal, $page:literal,
+        $severity:ident, $visibility:ident, $delay:ident, $causes:expr;)*) => {
+        $(pub const $id: &Kind = &Kind {
+            name: $name,
+            title: $title,
+            page: $page,
+            severity: $severity,
+            visibility: $visibility,
+            delay: $delay,
+            causes: $causes,
+        };)*
+
+        /// All kinds.
+        pub const ALL: &[&Kind] = &[$($id),*];
+    };
+}
+
+// Each kind also has a row in docs/reference/alerts.md.
+kinds! {
+    NO_QUORUM: "no_quorum", "Cluster has no quorum", "/cluster",
+        Critical, Shared, AFTER_ELECTION, &[];
+    NODE_UNREACHABLE: "node_unreachable", "Cluster node unreachable", "/cluster",
+        Critical, Shared, NodeDown, &[NO_QUORUM];
+    STORE_NO_QUORUM: "store_no_quorum", "Mail store has no quorum", "/cluster",
+        Critical, Shared, NodeDown, &[NO_QUORUM];
+    DISK_FULL: "disk_full", "Mail server disk full", "/cluster",
+        Critical, Shared, AT_ONCE, &[];
+    DISK_LOW: "disk_low", "Mail server disk nearly full", "/cluster",
+        Critical, Local, AT_ONCE, &[DISK_FULL];
+    DISK_USAGE_HIGH: "disk_usage_high", "Mail server disk usage high", "/cluster",
+        Warning, Shared, QUARTER_HOUR, &[DISK_FULL, DISK_LOW];
+    NODE_DEGRADED: "node_degraded", "Cluster node has a storage problem", "/cluster",
+        Critical, Shared, NodeDown, &[DISK_FULL];
+    NODE_NOT_READY: "node_not_ready", "Cluster node not ready", "/log",
+        Critical, Local, QUARTER_HOUR, LOST_NODE_OR_DISK;
+    NO_LEADER: "no_leader", "Replication group has no leader", "/cluster",
+        Critical, Local, QUARTER_HOUR, LOST_NODE_OR_DISK;
+    STORE_UNREACHABLE: "store_unreachable", "Mail store unreachable", "/cluster",
+        Critical, Local, QUARTER_HOUR, LOST_NODE_OR_DISK;
+    REPLICA_MISSING: "replica_missing", "Mail store has only one replica", "/cluster",
+        Warning, Shared, HOUR, LOST_NODE;
+    MEMBERSHIP_CHANGE: "membership_change", "Membership change unfinished", "/cluster",
+        Warning, Shared, QUARTER_HOUR, LOST_NODE;
+    REMOTE_QUORUM: "remote_quorum", "Mail store depends on another site", "/cluster",
+        Warning, Shared, DAY, LOST_NODE;
+    CLUSTER_RECOVERY: "cluster_recovery", "Cluster recovery in progress", "/cluster",
+        Warning, Local, QUARTER_HOUR, &[];
+    CLOCK_SKEW: "clock_skew", "Node clocks differ", "/cluster",
+        Warning, Shared, QUARTER_HOUR, &[];
+    NODE_CERTIFICATE: "node_certificate_expiry", "Cluster certificate expiry", "/cluster",
+        Warning, Shared, HOUR, &[];
+    ADDRESS_UNHELD: "floating_address_unheld", "No node holds the floating address", "/cluster",
+        Critical, Shared, NodeDown, &[NO_QUORUM];
+    ADDRESS_INELIGIBLE: "floating_address_ineligible", "Node cannot hold the floating address", "/cluster",
+        Warning, Shared, HOUR, LOST_NODE_OR_DISK;
+    CLIENT_NAME_MISSING: "client_host_name_missing", "Cluster has no client host name", "/services",
+        Warning, Shared, DAY, &[];
+    HIDDEN_PROXY: "hidden_proxy", "Mail bypasses the filter", "/services",
+        Critical, Local, FIVE_MINUTES, &[];
+    PORT_UNBOUND: "port_unbound", "Service is not listening", "/services",
+        Critical, Local, FIVE_MINUTES, &[];
+    QUEUE_DELAYED: "queue_delayed", "Mail is delayed in the queue", "/queue",
+        Warning, Shared, QUARTER_HOUR, LOST_NODE;
+    FILTER_FAILED: "filter_failed", "Spam or virus filter failure", "/filter",
+        Critical, Local, QUARTER_HOUR, &[];
+    DNS_RECORDS: "dns_records", "DNS records missing or wrong", "/records",
+        Warning, Shared, DAY, &[];
+    CERTIFICATE_EXPIRY: "certificate_expiry", "Mail server certificate expiry", "/certificate",
+        Warning, Local, AT_ONCE, &[];
+    CERTIFICATE_NAME: "certificate_name", "Certificate lacks the client host name", "/certificate",
+        Warning, Local, HOUR, &[];
+    ACME_FAILED: "acme_failed", "Certificate order failed", "/certificate",
+        Warning, Shared, HOUR, &[];
+    BACKUP_FAILED: "backup_failed", "Backup failed", "/backup",
+        Critical, Shared, AT_ONCE, &[NO_QUORUM];
+    BACKUP_REPOSITORY: "backup_repository", "Backup destination has a problem", "/backup",
+        Warning, Shared, AT_ONCE, &[];
+    RESTORE_TEST_FAILED: "restore_test_failed", "Restore test failed", "/backup",
+        Critical, Shared, AT_ONCE, &[];
+    DIRECTORY_SYNC_FAILED: "directory_sync_failed", "Directory synchronisation failed", "/sources",
+        Critical, Shared, QUARTER_HOUR, &[];
+    DIRECTORY_CONFLICT: "directory_conflict", "Directory account conflict", "/sources",
+        Warning, Shared, HOUR, &[];
+    DOMAIN_MEMBERSHIP: "domain_membership", "Active Directory check failed", "/membership",
+        Warning, Shared, QUARTER_HOUR, &[];
+    KEYTAB_MISSING: "keytab_missing", "No Kerberos keytab", "/kerberos",
+        Warning, Shared, DAY, &[];
+    ACCESS_RULE_ORPHANED: "access_rule_orphaned", "Access rule has no effect", "/access",
+        Warning, Shared, HOUR, &[];
+    UNREADABLE_DOCUMENT: "unreadable_document", "Stored setting unreadable", "/log",
+        Critical, Local, FIVE_MINUTES, &[];
+}
+
+/// Returns the kind with this name.
+pub fn by_name(name: &str) -> Option<&'static Kind> {
+    ALL.iter().copied().find(|kind| kind.name == name)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn reference_page_lists_every_kind() {
+        let page = include_str!("../../../../docs/reference/alerts.md");
+        for kind in super::ALL {
+            assert_eq!(page.matches(&format!("\n| `{}` |", kind.name)).count(), 1, "{}", kind.name);
+        }
+    }
+}
