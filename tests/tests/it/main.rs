@@ -7,6 +7,7 @@ mod ad_join;
 mod ad_sources;
 mod ad_trust;
 mod addressbook;
+mod alerts;
 mod appliance;
 mod appliance_units;
 mod archive;
