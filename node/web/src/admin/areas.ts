@@ -67,6 +67,7 @@ export const AREAS: Area[] = [
   ] },
   { label: t("System"), icon: "server", tabs: [
     { to: "/cluster", label: t("Cluster"), needs: "read" },
+    { to: "/alerts", label: t("Alerts"), needs: "read" },
     { to: "/connections", label: t("Connections"), needs: "seeAccounts" },
     { to: "/services", label: t("Services"), needs: "read" },
     { to: "/updates", label: t("Updates"), needs: "read" },

@@ -5,6 +5,7 @@ import { AccessPage } from "./pages/access";
 import { AccountPage } from "./pages/account";
 import { SharingPage } from "../shared/account/sharing";
 import { AdminAccessPage } from "./pages/admin-access";
+import { AlertsPage } from "./pages/alerts/alerts";
 import { AliasesPage } from "./pages/aliases";
 import { AppearancePage } from "./pages/appearance/appearance";
 import { ArchiveRulesPage } from "./pages/archive/rules";
@@ -100,6 +101,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/services", component: ServicesPage }),
   createRoute({ getParentRoute: () => shell, path: "/support", component: SupportPage }),
   createRoute({ getParentRoute: () => shell, path: "/cluster", component: ClusterPage }),
+  createRoute({ getParentRoute: () => shell, path: "/alerts", component: AlertsPage }),
   createRoute({ getParentRoute: () => shell, path: "/connections", component: ConnectionsPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),

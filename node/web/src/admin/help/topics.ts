@@ -41,6 +41,7 @@ const TOPICS: Record<string, string> = {
   "/failures": "guide/troubleshooting#sign-in",
   "/causes": "reference/sign-in-errors",
   "/cluster": "guide/high-availability",
+  "/alerts": "guide/monitoring#receive-alerts",
   "/connections": "guide/monitoring#see-who-is-connected",
   "/services": "guide/ports#checking-the-ports",
   "/updates": "guide/updates",

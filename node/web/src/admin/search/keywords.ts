@@ -44,6 +44,7 @@ const KEYWORDS: Record<string, string> = {
   "/cluster": "nodes, high availability, failover, floating address, virtual IP, VIP, replica, quorum, DAG, move mailbox, Knoten, virtuelle IP-Adresse, Hochverfügbarkeit, Replikat, Postfach verschieben",
   "/connections": "active connections, web sessions, disconnect, who is online, aktive Verbindungen, Sitzungen, trennen",
   "/services": "services, ports, listeners, protocols, SMTP, IMAP, POP3, firewall, Dienste, Protokolle",
+  "/alerts": "notification, webhook, Teams, Slack, heartbeat, silence, monitoring, Alarm, Benachrichtigung, Überwachung",
   "/updates": "upgrade, version, patch, rollback, Aktualisierung",
   "/backup": "backup, restore, disaster recovery, S3, NFS, NAS, Datensicherung, Wiederherstellung",
   "/certificate": "SSL, TLS, HTTPS, certificate, PFX, PKCS#12, P12, PEM, CSR, certificate signing request, Let’s Encrypt, ACME, Zertifikat, Zertifikatsanforderung",

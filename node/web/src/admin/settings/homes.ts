@@ -157,6 +157,7 @@ export const SECTIONS: Section[] = [
     "tls.acme.contact": [t("ACME contact address"), ""],
     "tls.acme.authorities": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
   } },
+  { at: "/alerts", title: t("Alert delay"), settings: { "alerts.node_down_seconds": [t("Report an unreachable node after"), t("A shorter restart raises no alert.")] } },
   { at: "/log", title: t("Remote logging"), settings: { "log.syslog": [t("Syslog server"), t("Enter host or host:port for UDP (RFC 5424), or tcp://host:port. If empty, no logs are sent.")] } },
 ];
 
