@@ -51,6 +51,7 @@ mod od_sources;
 mod od_user;
 mod package;
 mod pop3_clients;
+mod prometheus;
 mod proxies;
 mod recoverable_items;
 mod recovery;

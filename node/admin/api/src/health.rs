@@ -12,7 +12,7 @@ use axum::{
 use posthouse_cluster::GroupStatus;
 use posthouse_http::Peer;
 
-use crate::{HttpContext, PeerHealth, Permission, Problem, access};
+use crate::{HttpContext, PeerHealth, Permission, Problem, access, gauges};
 
 /// Builds the monitoring routes, which are outside the API.
 pub(crate) fn router(context: Arc<HttpContext>) -> Router {
@@ -83,8 +83,9 @@ async fn metrics(
             .require(Permission::Read)?;
     }
     let kind = [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
-    let alerts = crate::api::alert_gauge(&context).await;
-    Ok((kind, (context.metrics)() + &health_metrics(&context) + &alerts).into_response())
+    let (gauges, alerts) =
+        (gauges::render(&context).await, crate::api::alert_gauge(&context).await);
+    Ok((kind, (context.metrics)() + &health_metrics(&context) + &gauges + &alerts).into_response())
 }
 
 /// Renders the gauges for a full disk, undecodable directory documents and the health of other

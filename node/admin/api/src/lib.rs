@@ -12,6 +12,7 @@ mod api;
 mod caller;
 mod context;
 mod csrf;
+mod gauges;
 mod health;
 mod jmap;
 mod openapi;

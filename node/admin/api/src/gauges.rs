@@ -1,0 +1,101 @@
+//! Gauges for replication, the queue and backups, which are computed for each scrape. They bypass
+//! the metrics recorder, which would keep the time series of a former leader or a removed store.
+
+use std::{fmt::Display, time::Duration};
+
+use futures_util::future::join_all;
+use posthouse_cluster::{GroupId, GroupStatus, Timestamp};
+use posthouse_store::{Request, Response, SpoolId};
+
+use crate::HttpContext;
+
+/// The timeout for reading the queue of one store.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The number of queued messages per store at which counting stops.
+const MAX_COUNTED_QUEUE: u32 = 1000;
+
+/// The samples of one gauge in the Prometheus text format.
+struct Gauge {
+    name: &'static str,
+    text: String,
+}
+
+fn gauge(name: &'static str, help: &str) -> Gauge {
+    Gauge { name, text: format!("# HELP {name} {help}\n# TYPE {name} gauge\n") }
+}
+
+impl Gauge {
+    fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) {
+        let escape =
+            |text: &str| text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+        let labels: Vec<_> =
+            labels.iter().map(|(name, text)| format!("{name}=\"{}\"", escape(text))).collect();
+        self.text += &format!("{}{{{}}} {value}\n", self.name, labels.join(","));
+    }
+}
+
+pub(crate) async fn render(context: &HttpContext) -> String {
+    replication(&(context.groups)()) + &queue(context).await + &backups(context)
+}
+
+fn replication(groups: &[GroupStatus]) -> String {
+    let mut leader = gauge("posthouse_raft_leader", "Whether this node leads the group.");
+    let mut quorum =
+        gauge("posthouse_raft_quorum", "Whether this node is in contact with a quorum.");
+    let mut term = gauge("posthouse_raft_term", "The Raft term, which each election increases.");
+    let mut lag =
+        gauge("posthouse_replica_lag_entries", "The leader's log entries that a replica lacks.");
+    for group in groups {
+        let label = ("group", group.name.as_str());
+        // Only the leader has the status of the members.
+        leader.sample(&[label], u8::from(group.quorum && !group.members.is_empty()));
+        quorum.sample(&[label], u8::from(group.quorum));
+        term.sample(&[label], group.term);
+        for member in &group.members {
+            lag.sample(&[label, ("node", &member.node.0.to_string())], member.lag_entries);
+        }
+    }
+    leader.text + &quorum.text + &term.text + &lag.text
+}
+
+/// Renders the queues of the stores that this node leads, so that each store is reported once. A
+/// store that does not respond has no samples.
+async fn queue(context: &HttpContext) -> String {
+    let mut length = gauge("posthouse_queue_messages", "Queued messages, counted up to 1000.");
+    let mut age = gauge("posthouse_queue_age_seconds", "The age of the oldest queued message.");
+    let stores = context.stores.led_stores();
+    let queues = join_all(stores.iter().map(|store| acceptance_times(context, *store))).await;
+    for (store, accepted) in stores.iter().zip(queues) {
+        let Some(accepted) = accepted else { continue };
+        let store = store.0.to_string();
+        length.sample(&[("store", &store)], accepted.len());
+        let oldest = accepted.into_iter().min();
+        age.sample(&[("store", &store)], oldest.map_or(0, |time| seconds_since(context, time)));
+    }
+    length.text + &age.text
+}
+
+async fn acceptance_times(context: &HttpContext, store: GroupId) -> Option<Vec<Timestamp>> {
+    let request =
+        Request::Spool { after: SpoolId::base(store), limit: MAX_COUNTED_QUEUE, due: None };
+    match context.stores.with_timeout(QUEUE_TIMEOUT).request_in(store, request).await {
+        Ok(Response::Spool(entries)) => Some(entries.iter().map(|entry| entry.accepted).collect()),
+        _ => None,
+    }
+}
+
+fn backups(context: &HttpContext) -> String {
+    let mut age =
+        gauge("posthouse_backup_age_seconds", "The age of the job's newest restore point.");
+    for plan in context.plans().list() {
+        if let Some(point) = plan.last_good {
+            // Prometheus reserves the label `job` for the scrape configuration.
+            age.sample(&[("backup_job", &plan.name)], seconds_since(context, point.at));
+        }
+    }
+    age.text
+}
+
+fn seconds_since(context: &HttpContext, time: Timestamp) -> u64 {
+    context.env.clock.now().0.saturating_sub(time.0) / 1000
+}
