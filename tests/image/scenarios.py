@@ -550,10 +550,11 @@ def main():
     # they use what is above
     import disk
     import encryption
+    import failover
     import first
     import fleet
     import media
-    for others in (first, disk, encryption, media, fleet):
+    for others in (first, disk, encryption, media, fleet, failover):
         SCENARIOS.update(others.SCENARIOS)
     names = names or list(SCENARIOS)
     if unknown := set(names) - set(SCENARIOS):
