@@ -40,6 +40,134 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/alerts": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the findings that this node observes, critical ones first. */
+        get: operations["list_alerts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/alerts/channels": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the alert channels, each with the result of its last attempt. */
+        get: operations["list_alert_channels"];
+        put?: never;
+        /** Adds an alert channel. */
+        post: operations["create_alert_channel"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/alerts/channels/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Updates an alert channel. */
+        put: operations["update_alert_channel"];
+        post?: never;
+        /** Removes an alert channel. */
+        delete: operations["remove_alert_channel"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/alerts/channels/{id}/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sends a test message or a heartbeat from this node, and reports whether the receiving server
+         *     accepted it.
+         */
+        post: operations["test_alert_channel"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/alerts/kinds": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the kinds of findings. */
+        get: operations["list_alert_kinds"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/alerts/silences": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the silences that have not expired. */
+        get: operations["list_alert_silences"];
+        put?: never;
+        /**
+         * Suppresses the alerts of one kind for a limited time. The findings remain in the status and in
+         *     the metrics.
+         */
+        post: operations["create_alert_silence"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/alerts/silences/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Ends a silence. */
+        delete: operations["remove_alert_silence"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/aliases": {
         parameters: {
             query?: never;
@@ -1408,6 +1536,49 @@ export interface paths {
         get: operations["list_failures"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/floating-addresses": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the sites that have floating addresses, with their holders and eligible nodes. */
+        get: operations["list_floating_addresses"];
+        /**
+         * Sets the floating addresses of a site after its nodes have probed them for conflicts. The
+         *     response is sent when a node holds the addresses, or after eight seconds.
+         */
+        put: operations["set_floating_addresses"];
+        post?: never;
+        /** Removes the floating addresses of a site. Their holder releases them. */
+        delete: operations["remove_floating_addresses"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/floating-addresses/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Starts a failover test, which moves the floating addresses to another eligible node. The result
+         *     appears in the site's `last_test`, because the move closes connections to the floating address,
+         *     which can include the caller's.
+         */
+        post: operations["test_floating_address_failover"];
         delete?: never;
         options?: never;
         head?: never;
@@ -5264,6 +5435,102 @@ export interface components {
             /** @description The node's fingerprint, as shown in the invite's `waiting` field. */
             fingerprint: string;
         };
+        /** @description The settings of an alert channel. */
+        AlertChannelInput: {
+            /** @description The recipients of a mail channel; empty for the administrators. */
+            addresses?: string[];
+            /** @description Whether the channel is disabled. */
+            disabled?: boolean;
+            /** @description How the channel delivers alerts. It cannot be changed later. */
+            kind: components["schemas"]["AlertChannelKind"];
+            /** @description The lowest severity that the channel receives. */
+            min_severity?: components["schemas"]["AlertSeverity"];
+            /** @description A unique name. */
+            name: string;
+            /** @description The URL of a webhook or heartbeat. If it is omitted, the stored URL is kept. */
+            url?: string | null;
+        };
+        /**
+         * @description How a channel delivers alerts.
+         * @enum {string}
+         */
+        AlertChannelKind: "mail" | "teams" | "slack" | "json" | "heartbeat";
+        /** @description A destination for alerts or heartbeats. Its URL is a secret and is never returned. */
+        AlertChannelView: {
+            /** @description The recipients of a mail channel; empty for the administrators. */
+            addresses: string[];
+            /** @description Whether this is the built-in channel, which can be changed and disabled but not removed. */
+            built_in: boolean;
+            /** @description Whether the channel is disabled. */
+            disabled: boolean;
+            /**
+             * Format: uuid
+             * @description The ID of the channel.
+             */
+            id: string;
+            /** @description How the channel delivers alerts. */
+            kind: components["schemas"]["AlertChannelKind"];
+            last_result?: components["schemas"]["AlertDeliveryResult"] | null;
+            /** @description The lowest severity that the channel receives. */
+            min_severity: components["schemas"]["AlertSeverity"];
+            /** @description The name of the channel. */
+            name: string;
+        };
+        /** @description The result of an attempt to send through a channel. */
+        AlertDeliveryResult: {
+            /** @description Whether the receiving server accepted the message. It can still fail to deliver it. */
+            accepted: boolean;
+            /**
+             * Format: int64
+             * @description The time of the attempt, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /** @description The reason for the failure; empty if the message was accepted. */
+            error: string;
+        };
+        /**
+         * @description How urgent a finding is.
+         * @enum {string}
+         */
+        AlertSeverity: "warning" | "critical";
+        /** @description A new silence. */
+        AlertSilenceInput: {
+            /** @description The reason for the silence. */
+            comment?: string;
+            /** @description The kind of finding, such as `node_unreachable`. */
+            kind: string;
+            /**
+             * Format: int32
+             * @description The duration in minutes, at most 365 days.
+             */
+            minutes: number;
+            /** @description The subject to which the silence is limited; empty for all subjects. */
+            subject?: string;
+        };
+        /** @description A silence, which suppresses matching alerts until it expires. */
+        AlertSilenceView: {
+            /** @description The reason for the silence. */
+            comment: string;
+            /**
+             * Format: int64
+             * @description When the silence ends, in milliseconds since the Unix epoch.
+             */
+            expires: number;
+            /**
+             * Format: uuid
+             * @description The ID of the silence.
+             */
+            id: string;
+            /** @description The kind of finding. */
+            kind: string;
+            /** @description The subject to which the silence is limited; empty for all subjects. */
+            subject: string;
+        };
+        /** @description An active finding. */
+        AlertView: components["schemas"]["StatusProblem"] & {
+            /** @description Whether a silence suppresses its alerts. */
+            silenced: boolean;
+        };
         /** @description An alias to create or update. */
         AliasInput: components["schemas"]["AccountInput"] & {
             /** @description The delivery targets: full addresses, or names in the alias's domain. */
@@ -5909,7 +6176,7 @@ export interface components {
              *     restore test has failed and no repair has followed.
              */
             grave: boolean;
-            /** @description A key that stays the same for the same problem. Administrators get one notification per key. */
+            /** @description A key that stays the same for the same problem. */
             key: string;
             /** @description A description of the problem. */
             message: string;
@@ -7029,6 +7296,31 @@ export interface components {
             entry: string;
             mapping?: components["schemas"]["MappingInput"] | null;
         };
+        /** @description A test that moves the floating addresses to another node. */
+        FailoverTest: {
+            /**
+             * Format: int64
+             * @description The duration of the handover in milliseconds; null while the test is running.
+             */
+            duration_ms?: number | null;
+            /** @description The reason why the test failed; null if it passed or is still running. */
+            error?: string | null;
+            /**
+             * Format: int64
+             * @description The ID of the node that took the addresses over; null until one has.
+             */
+            new_holder?: number | null;
+            /**
+             * Format: int64
+             * @description The ID of the node that held the addresses before the test.
+             */
+            old_holder: number;
+            /**
+             * Format: int64
+             * @description When the test started, in milliseconds since the Unix epoch.
+             */
+            started: number;
+        };
         /** @description The failed sign-ins of all nodes. */
         FailureList: {
             /** @description The failures, newest first. */
@@ -7093,6 +7385,49 @@ export interface components {
             remedy: string;
             /** @description `ok`, `warning` or `failed`. */
             verdict: string;
+        };
+        /** @description The floating addresses to configure for a site. */
+        FloatingAddressInput: {
+            /** @description IPv4 and IPv6 addresses without a prefix length. */
+            addresses: string[];
+            /** @description The new value of the setting `clients.host_name`; null leaves it unchanged. */
+            host_name?: string | null;
+        };
+        /** @description A node's ability to hold the floating addresses of its site. */
+        FloatingAddressNode: {
+            /** @description Whether the node is ready to hold the addresses. */
+            eligible: boolean;
+            /** @description The node's host name. */
+            host: string;
+            /**
+             * Format: int64
+             * @description The node's ID.
+             */
+            id: number;
+            /** @description Whether the node responded. */
+            reachable: boolean;
+            /** @description The reason why the node is not eligible; null if it is eligible. */
+            reason?: string | null;
+        };
+        /** @description The floating addresses of a site and their current holder. */
+        FloatingAddressView: {
+            /**
+             * @description False if the configuration was restored from a backup and has not been saved since. No node
+             *     assigns an inactive address.
+             */
+            active: boolean;
+            /** @description The addresses, which always move together. */
+            addresses: string[];
+            /**
+             * Format: int64
+             * @description The ID of the node that has the addresses; null if no responding node has them.
+             */
+            holder?: number | null;
+            last_test?: components["schemas"]["FailoverTest"] | null;
+            /** @description The nodes of the site. */
+            nodes: components["schemas"]["FloatingAddressNode"][];
+            /** @description The name of the site. */
+            site: string;
         };
         /** @description A person whose files were found at a migration source. */
         FoundOwner: {
@@ -10029,7 +10364,10 @@ export interface components {
             default: unknown;
             /** @description A description, including the unit. */
             description: string;
-            /** @description `bool`, `integer`, `text`, `choice`, `hosts`, `domain_addresses` or `networks`. */
+            /**
+             * @description `bool`, `integer`, `text`, `choice`, `host`, `hosts`, `https_origin`, `domain_addresses` or
+             *     `networks`.
+             */
             kind: string;
             /**
              * Format: int64
@@ -10437,12 +10775,24 @@ export interface components {
         StatusProblem: {
             /** @description Whether the problem is critical, that is, something is failing now. */
             grave: boolean;
+            /** @description The stable name of the class of problem, such as `node_unreachable`. */
+            kind?: string;
             /** @description A description of the problem. */
             message: string;
+            /**
+             * Format: int64
+             * @description The node that the problem concerns; null if it concerns the cluster.
+             */
+            node?: number | null;
             /** @description The path of the admin console page for the remedy, such as `/backup`. */
             page?: string;
             /** @description The suggested remedy. */
             remedy: string;
+            /**
+             * @description The affected object, such as a host name; empty if the kind can occur only once. Together
+             *     with the kind, it identifies the problem for as long as it lasts.
+             */
+            subject?: string;
         };
         /** @description One step in the resolution of an address. */
         StepView: {
@@ -11078,6 +11428,8 @@ export interface components {
             address?: string | null;
             /** @description Whether the password can be changed here, wherever it is stored. */
             can_change_password: boolean;
+            /** @description The host name that users enter in their clients: the client host name, or else `host`. */
+            client_host: string;
             /** @description The display name. */
             display_name: string;
             /**
@@ -11112,6 +11464,8 @@ export interface components {
             outside_admin_networks: boolean;
             /** @description Whether this is a public computer, on which nothing is stored in the browser. */
             public: boolean;
+            /** @description The public URL without a trailing slash; null unless it or the client host name is set. */
+            public_url?: string | null;
             /** @description The caller's administrative rights. */
             rights: components["schemas"]["RightsName"];
             /** @description Whether the caller may search the archive. */
@@ -11241,6 +11595,302 @@ export interface operations {
         requestBody?: never;
         responses: {
             /** @description Removed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_alerts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_alert_channels: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertChannelView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_alert_channel: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AlertChannelInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertChannelView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    update_alert_channel: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AlertChannelInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertChannelView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_alert_channel: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    test_alert_channel: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertDeliveryResult"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_alert_kinds: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": string[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_alert_silences: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertSilenceView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_alert_silence: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AlertSilenceInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertSilenceView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_alert_silence: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -14632,6 +15282,129 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["FailureList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_floating_addresses: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FloatingAddressView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_floating_addresses: {
+        parameters: {
+            query?: {
+                /** @description The name of the site. It can be omitted if the cluster has only one. */
+                site?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["FloatingAddressInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FloatingAddressView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_floating_addresses: {
+        parameters: {
+            query?: {
+                /** @description The name of the site. It can be omitted if the cluster has only one. */
+                site?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    test_floating_address_failover: {
+        parameters: {
+            query?: {
+                /** @description The name of the site. It can be omitted if the cluster has only one. */
+                site?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FailoverTest"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
