@@ -60,6 +60,18 @@ fn source_address(host: &Namespace, destination: IpAddr) -> Result<IpAddr> {
     })
 }
 
+/// Waits until SIGSTOP has reached every thread. A client that connects earlier can still complete its
+/// handshake, and would then measure its own timeout.
+fn wait_until_stopped(pid: u32) -> Result<()> {
+    wait(TIMEOUT, || {
+        for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
+            let status = std::fs::read_to_string(thread?.path().join("status"))?;
+            ensure!(status.contains("\nState:\tT"), "a thread is still running");
+        }
+        Ok(())
+    })
+}
+
 struct Site {
     cluster: TestCluster,
     floating: [IpAddr; 2],
@@ -117,7 +129,10 @@ impl Site {
         let began = Instant::now();
         match fault {
             Fault::Kill => self.cluster.kill(holder)?,
-            Fault::Freeze => self.cluster.pause(holder, true)?,
+            Fault::Freeze => {
+                self.cluster.pause(holder, true)?;
+                wait_until_stopped(self.cluster.node(holder).pid())?;
+            }
             Fault::Unplug => self.hosts().set_link(holder, false)?,
             Fault::PlannedStop => {
                 return thread::scope(|scope| {

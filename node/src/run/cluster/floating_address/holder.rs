@@ -18,6 +18,9 @@ const SERVICE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the kernel keeps an address after its lease has expired. A running node uses this time
 /// to close the connections of its clients.
 const LIFETIME_MARGIN: Duration = Duration::from_secs(1);
+/// The minimum interval between two renewals in the kernel, each of which runs `ip`. It is shorter
+/// than [`LIFETIME_MARGIN`], so the address still outlasts the lease.
+const RENEWAL_INTERVAL: Duration = Duration::from_millis(600);
 /// How long a store may be unavailable before the node is degraded. It outlasts an election.
 const STORE_GRACE: Duration = Duration::from_secs(5);
 /// How long a holder that wants to hand over waits to learn that it has a successor.
@@ -33,13 +36,12 @@ pub(in crate::run::cluster) async fn run(cluster: Arc<Cluster>) {
         if (&node.site, &addresses) != (&holder.site, &holder.addresses) {
             holder = holder.reconfigure(node.site, addresses).await;
         }
-        let is_idle = holder.addresses.is_empty();
-        if !is_idle {
+        if !holder.addresses.is_empty() {
             holder.step(node.state).await;
         }
         let is_held = !cluster.floating.holder.lock().assigned.is_empty();
         metrics::gauge!("posthouse_floating_address_held").set(f64::from(is_held));
-        cluster.parts.env.clock.sleep(if is_idle { IDLE_INTERVAL } else { REPORT_INTERVAL }).await;
+        holder.pause().await;
     }
 }
 
@@ -52,6 +54,7 @@ struct Holder<'a> {
     /// The reason why the address service cannot assign the addresses.
     service_problem: Option<String>,
     next_service_check: Duration,
+    next_renewal: Duration,
     /// The last time at which all stores of the site were available.
     stores_available: Duration,
     /// The start of the failover test that is running.
@@ -69,6 +72,7 @@ impl<'a> Holder<'a> {
             lease: Lease::default(),
             service_problem,
             next_service_check: Duration::ZERO,
+            next_renewal: Duration::ZERO,
             stores_available: cluster.parts.env.clock.monotonic(),
             test_started: None,
         }
@@ -76,6 +80,21 @@ impl<'a> Holder<'a> {
 
     fn now(&self) -> Duration {
         self.cluster.parts.env.clock.monotonic()
+    }
+
+    /// Waits until the next report is due. A handover proceeds as quickly as possible.
+    async fn pause(&self) {
+        let stop = &self.cluster.stop;
+        let pause = self.cluster.parts.env.clock.sleep(match self.addresses.is_empty() {
+            true => IDLE_INTERVAL,
+            false if self.lease.is_handing_over() => HANDOVER_POLL_INTERVAL,
+            false => REPORT_INTERVAL,
+        });
+        if stop.is_cancelled() {
+            pause.await;
+        } else {
+            stop.run_until_cancelled(pause).await;
+        }
     }
 
     /// Releases the addresses that are no longer configured. If some remain, so does the lease.
@@ -113,6 +132,7 @@ impl<'a> Holder<'a> {
             self.next_service_check = self.now() + SERVICE_CHECK_INTERVAL;
         }
         if self.lease.remaining(self.now()).is_none() {
+            self.lease.clear_grant();
             self.cluster.release_floating_addresses().await;
         }
         self.cluster.floating.holder.lock().handing_over = self.lease.is_handing_over();
@@ -155,11 +175,15 @@ impl<'a> Holder<'a> {
         Ok(())
     }
 
-    async fn assign(&self) -> Result<(), AddressError> {
+    async fn assign(&mut self) -> Result<(), AddressError> {
         let floating = &self.cluster.floating;
         // The addresses are recorded first, so that they are released even after a partial failure.
         let before =
             std::mem::replace(&mut floating.holder.lock().assigned, self.addresses.clone());
+        if before == self.addresses && self.now() < self.next_renewal {
+            return Ok(());
+        }
+        self.next_renewal = self.now() + RENEWAL_INTERVAL;
         for address in &self.addresses {
             let Some(remaining) = self.lease.remaining(self.now()) else { break };
             let assignment = floating.service.assign(*address, remaining + LIFETIME_MARGIN).await?;

@@ -141,6 +141,11 @@ impl Lease {
         (self.grant?.requested + LEASE_DURATION).checked_sub(now).filter(|left| !left.is_zero())
     }
 
+    /// Forgets an expired grant, which also ends a handover that no node has completed.
+    pub(super) fn clear_grant(&mut self) {
+        self.grant = None;
+    }
+
     pub(super) fn is_handing_over(&self) -> bool {
         self.grant.is_some_and(|grant| grant.handing_over)
     }
