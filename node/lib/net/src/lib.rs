@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 
 pub mod dns;
+pub mod fetch;
 pub mod http;
 mod listener;
 pub mod oauth;

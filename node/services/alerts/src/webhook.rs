@@ -1,21 +1,14 @@
 //! Sends the HTTP requests of webhooks and heartbeats. The URL is a secret, so no error contains
 //! any part of it or of the response, which may echo it.
 
-use std::{
-    error::Error,
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::time::Duration;
 
-use hyper::{Method, Request, Response, Uri, body::Incoming, header};
+use hyper::{Request, Response, Uri, body::Incoming, header};
 use posthouse_cluster::Timestamp;
 use posthouse_mime::Date;
-use posthouse_net::{
-    http::{self, HttpEndpoint},
-    tls,
-};
+use posthouse_net::fetch::{self, FetchError};
 use serde_json::Value;
-use tokio::{net::lookup_host, time::timeout};
+use tokio::time::timeout;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_URL_LEN: usize = 2048;
@@ -52,7 +45,7 @@ pub fn validate_url(text: &str) -> Result<(), &'static str> {
 pub(crate) async fn send(url: &str, body: Option<Value>, now: Timestamp) -> Result<(), SendError> {
     let url: Uri = url.parse().map_err(|_| "the stored URL is invalid".to_owned())?;
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    let response = match timeout(REQUEST_TIMEOUT, request(&url, host, body)).await {
+    let response = match timeout(REQUEST_TIMEOUT, request(&url, body)).await {
         Ok(Ok(response)) => response,
         // A certificate error names the host.
         Ok(Err(error)) => {
@@ -74,33 +67,14 @@ pub(crate) async fn send(url: &str, body: Option<Value>, now: Timestamp) -> Resu
     Err(SendError { reason, retry_after: retry_after.unwrap_or_default() })
 }
 
-async fn request(
-    url: &Uri,
-    host: &str,
-    body: Option<Value>,
-) -> Result<Response<Incoming>, Box<dyn Error + Send + Sync>> {
-    // The configuration is built once, because loading the system's CAs is slow.
-    static TLS: LazyLock<Result<Arc<rustls::ClientConfig>, String>> =
-        LazyLock::new(|| tls::verifying(""));
-    let (tls, default_port) = match url.scheme_str() {
-        Some("http") => (None, 80),
-        _ => (Some((*TLS).clone()?), 443),
-    };
-    let port = url.port_u16().unwrap_or(default_port);
-    let addresses: Vec<_> = lookup_host((host, port)).await?.collect();
-    let request = Request::builder().uri(url);
-    let mut request = match body {
-        Some(body) => request
-            .method(Method::POST)
+async fn request(url: &Uri, body: Option<Value>) -> Result<Response<Incoming>, FetchError> {
+    let request = match body {
+        Some(body) => Request::post(url)
             .header(header::CONTENT_TYPE, "application/json")
             .body(body.to_string())?,
-        None => request.body(String::new())?,
+        None => Request::get(url).body(String::new())?,
     };
-    let authority = url.authority().ok_or("the URL has no host")?;
-    http::set_origin_form(&mut request, authority.as_str().parse()?);
-    let endpoint =
-        HttpEndpoint { addresses: &addresses, connect_timeout: None, server_name: host, tls };
-    Ok(endpoint.send(request).await?)
+    fetch::send(request, "").await
 }
 
 /// Converts a number of seconds or a date (RFC 9110 §10.2.3) to a delay.
