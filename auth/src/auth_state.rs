@@ -4,7 +4,7 @@ use std::{
     hash::{BuildHasher, RandomState},
     net::IpAddr,
     ops::Deref,
-    sync::{Arc, OnceLock},
+    sync::Arc,
     time::Duration,
 };
 
@@ -39,9 +39,9 @@ use crate::{
         kerberos::RealmConfig,
         keytab::KeytabStore,
         ntlm,
-        oauth_token::TokenVerifier,
+        oidc::client::MetadataCache,
+        one_time::UsedValues,
         password::{Argon2Cost, Argon2Hasher, ExternalDirectories},
-        totp::UsedCodes,
     },
 };
 
@@ -114,8 +114,8 @@ pub(crate) struct AuthState {
     /// Limits how many wrong passwords are sent to an external directory, so that the directory
     /// does not lock the account.
     pub(crate) upstream: UpstreamThrottle,
-    /// The TOTP codes that were used on this node.
-    pub(crate) used_codes: UsedCodes,
+    /// The TOTP codes and challenges that were used on this node.
+    pub(crate) used_values: UsedValues,
     pub(crate) admission: Arc<Admission>,
     pub(crate) proxy: ProxyAuthorizer,
     pub(crate) session_monitor: Arc<SessionMonitor>,
@@ -131,8 +131,7 @@ pub(crate) struct AuthState {
     pub(crate) certificates: ClientCertificates,
     /// Whether SCRAM works for every user, which decides whether it is advertised.
     pub(crate) scram: Arc<scram_availability::ScramAvailability>,
-    /// The verifier of OAUTHBEARER tokens.
-    pub(crate) bearer: OnceLock<Arc<dyn TokenVerifier>>,
+    pub(crate) oidc_metadata: MetadataCache,
     /// The Active Directory domain that the cluster has joined.
     pub(crate) domain: Arc<ntlm::NtlmDomain>,
     queues: Vec<Semaphore>,
@@ -176,7 +175,7 @@ impl AuthState {
                 auth_cache.clone(),
             )),
             upstream: UpstreamThrottle::new(ctx.clone()),
-            used_codes: UsedCodes::default(),
+            used_values: UsedValues::default(),
             proxy: ProxyAuthorizer::new(admission.clone()),
             session_monitor: Arc::new(SessionMonitor::new(admission.clone())),
             realms: RealmConfig::new(&folder),
@@ -184,7 +183,7 @@ impl AuthState {
             replays: Arc::new(ReplayCache::new(ctx.clone())),
             certificates: ClientCertificates::new(ctx.clone()),
             scram: Arc::new(scram_availability::ScramAvailability::new(ctx.clone())),
-            bearer: OnceLock::new(),
+            oidc_metadata: MetadataCache::default(),
             domain: Arc::new(ntlm::NtlmDomain::new(directories.binder.clone())),
             directories: Arc::new(directories),
             queues: (0..QUEUE_COUNT).map(|_| Semaphore::new(MAX_CONCURRENT_ATTEMPTS)).collect(),
@@ -246,6 +245,30 @@ impl AuthState {
         // The last login belongs to the user who authenticated, not to the owner of the mailbox.
         let authenticated = identity.proxy_user.as_ref().unwrap_or(&identity.account);
         self.last_logins.record(authenticated.id, origin.service, self.now());
+    }
+
+    /// Records the success or failure of a login to `account`.
+    pub(crate) fn record_outcome(
+        &self,
+        result: Result<Identity, AuthError>,
+        account: Option<Arc<Account>>,
+        mechanism: Mechanism,
+        origin: &LoginOrigin,
+    ) -> Result<Identity, AuthError> {
+        result.inspect(|identity| self.record_success(identity, origin)).map_err(|reason| {
+            let name = account.as_ref().map(|account| account.name.clone()).unwrap_or_default();
+            self.record_failure(LoginFailure::new(reason, &name, account), mechanism, origin)
+        })
+    }
+
+    /// Records a login that failed before its user was known.
+    pub(crate) fn record_unnamed_failure(
+        &self,
+        reason: AuthError,
+        mechanism: Mechanism,
+        origin: &LoginOrigin,
+    ) -> AuthError {
+        self.record_failure(LoginFailure::new(reason, "", None), mechanism, origin)
     }
 
     /// Logs and records a failed login, and applies the lockout after too many guesses.

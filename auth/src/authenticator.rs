@@ -3,6 +3,9 @@
 mod administration;
 mod certificates;
 mod connections;
+pub(crate) mod oidc;
+mod passkeys;
+pub(crate) mod two_factor;
 
 use std::{
     net::IpAddr,
@@ -20,7 +23,7 @@ use zeroize::Zeroizing;
 use crate::{
     AuthError, AuthOptions, DeviceKind, Exchange, FailureRecord, Identity, LoginOrigin, MECHANISMS,
     Mechanism, MechanismSpec, NetlogonForwarder, Service, SessionClient, SessionEndReason,
-    SessionTimeouts, SessionWatch, TokenVerifier,
+    SessionTimeouts, SessionWatch,
     auth_state::{AuthState, AuthTuning, LoginFailure},
     directory_access::DirectoryAccess,
     error::escaped,
@@ -80,11 +83,6 @@ impl Authenticator {
         MECHANISMS.iter().filter(listed).map(|spec| spec.name).collect()
     }
 
-    /// Sets the token verifier, which enables OAUTHBEARER. Only the first call has an effect.
-    pub fn set_token_verifier(&self, verifier: Arc<dyn TokenVerifier>) {
-        let _ = self.inner.bearer.set(verifier);
-    }
-
     /// Returns whether the mechanism can be used on this connection. A usable mechanism is not
     /// necessarily advertised; see [`Authenticator::offered_mechanisms`].
     fn is_available(&self, spec: &MechanismSpec, origin: &LoginOrigin) -> bool {
@@ -96,7 +94,9 @@ impl Authenticator {
                     self.inner.scram.is_offered() && scram::can_bind(origin)
                 }
                 Mechanism::External => self.inner.certificates.can_authenticate(origin),
-                Mechanism::OauthBearer => self.inner.bearer.get().is_some(),
+                Mechanism::OauthBearer | Mechanism::XOauth2 => {
+                    self.inner.oidc_provider().is_some_and(|it| it.accepts_mail_clients())
+                }
                 Mechanism::Ntlm => ntlm_response::is_offered(&self.inner, origin),
                 Mechanism::GssSpnego | Mechanism::Negotiate => {
                     self.inner.has_keytab() || ntlm_response::is_offered(&self.inner, origin)
@@ -193,6 +193,9 @@ impl Authenticator {
         identity: &Identity,
         client: SessionClient,
     ) -> Result<String, AuthError> {
+        if self.missing_step(identity).is_some() {
+            return Err(AuthError::SecondFactorWanted);
+        }
         let created = self.inner.sessions.create(&identity.grant, client, self.inner.now()).await;
         created.map_err(|error| AuthError::DirectoryDown(error.to_string()))
     }

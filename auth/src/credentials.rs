@@ -7,9 +7,13 @@ mod derived;
 mod manage;
 mod new_password;
 #[cfg(test)]
+mod passkey_tests;
+#[cfg(test)]
 mod tests;
 #[cfg(test)]
 mod totp_tests;
+#[cfg(test)]
+mod two_factor_policy_tests;
 mod validate;
 
 pub use change_password::PasswordChangeError;

@@ -62,9 +62,12 @@ pub enum AuthError {
     /// The client certificate is missing or not trusted.
     #[error("the client certificate was rejected: {0}")]
     Certificate(String),
-    /// The OAUTHBEARER token was rejected.
-    #[error("the access token was rejected: {0}")]
+    /// An ID token or access token of the identity provider was rejected.
+    #[error("the token was rejected: {0}")]
     Token(String),
+    /// The response of a WebAuthn authenticator was rejected.
+    #[error("the passkey was rejected: {0}")]
+    Passkey(String),
     /// The credential that the mechanism needs is not stored for this user.
     #[error("no {0} are stored for this user")]
     NotKept(String),
@@ -80,7 +83,7 @@ pub enum AuthError {
     /// The second factor code is wrong or has already been used.
     #[error("the two-factor authentication code is incorrect")]
     SecondFactorWrong,
-    /// The account has a second factor, so only app passwords and Kerberos work outside the web UI.
+    /// The account has or needs a second factor, and this login cannot prompt for it.
     #[error("the account uses two-factor authentication, so an app password is required")]
     AppPasswordNeeded,
     /// The old password is correct, but the new one was rejected. The field holds the message for
@@ -160,6 +163,7 @@ impl AuthError {
             Self::WeakEncryption(_) => "weak_encryption",
             Self::Certificate(_) => "certificate",
             Self::Token(_) => "token",
+            Self::Passkey(_) => "passkey",
             Self::NotKept(_) => "not_kept",
             Self::NotAuthorized(_) => "not_authorized",
             Self::NotAllowedHere(_) => "not_allowed_here",

@@ -3,12 +3,13 @@
 use posthouse_cluster::Timestamp;
 
 use crate::{
-    AuthError,
+    AuthError, AuthenticatorResponse, Passkey, PasskeyAssertion, PasskeyRegistration,
     explain::{self, ServiceContext},
     verify::{
         kerberos::token::{GssToken, TicketHeader},
         keytab::Keytab,
         ntlm::{NtlmPolicy, PendingChallenge, TargetNames},
+        oidc::jwt::{Jwk, Jwt},
         spnego::{NegTokenInit, NegTokenResp},
     },
 };
@@ -77,6 +78,38 @@ pub fn ntlm(data: &[u8]) {
         let rules = NtlmPolicy::lenient();
         if let Ok(answer) = issued.parse_authenticate(message, &rules, Timestamp(0)) {
             assert!(answer.verify(&[9; 16]).is_none());
+        }
+    }
+}
+
+/// A seed token with the header `{"alg":"ES256"}`, no claims and an invalid signature.
+pub const JWT: &[u8] = b"eyJhbGciOiJFUzI1NiJ9.e30.AAAA";
+
+/// Treats arbitrary bytes as a JSON Web Token. Checks that it is never accepted without a key, and
+/// that the reason has no control characters.
+pub fn jwt(data: &[u8]) {
+    let result =
+        Jwt::parse(&String::from_utf8_lossy(data)).and_then(|jwt| jwt.verify(&[Jwk::default()]));
+    assert!(result.is_err_and(|reason| !reason.to_string().contains(char::is_control)));
+}
+
+/// Treats arbitrary bytes as each field of a WebAuthn response. Checks that a signature which is
+/// shorter than any valid one is never accepted.
+pub fn passkey(data: &[u8]) {
+    let response = || AuthenticatorResponse {
+        credential_id: Vec::new(),
+        client_data: data.to_vec(),
+        authenticator_data: data.to_vec(),
+    };
+    assert!(response().challenge("webauthn.get", "mail.example.test").is_err());
+    for algorithm in crate::PASSKEY_ALGORITHMS {
+        let registration =
+            PasskeyRegistration { response: response(), algorithm, public_key: data.to_vec() };
+        if let Ok(passkey) = Passkey::new("", "", registration, Timestamp(0)) {
+            let signature = data.iter().copied().take(7).collect();
+            let assertion =
+                PasskeyAssertion { response: response(), user_handle: Vec::new(), signature };
+            assert!(passkey.verify(&assertion).is_err());
         }
     }
 }

@@ -1,7 +1,9 @@
 //! The credentials and account state on which a session depends.
 
+use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId};
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use crate::{
     CredentialId, Mechanism,
@@ -42,6 +44,15 @@ pub(crate) struct SessionGrant {
     /// session ends when either grant becomes invalid.
     #[serde(default)]
     pub(crate) acting: Option<Box<SessionGrant>>,
+    /// Whether the user has presented a second factor.
+    #[serde(default)]
+    pub(crate) is_multi_factor: bool,
+    /// The passkey that was used.
+    #[serde(default)]
+    pub(crate) passkey: Option<Uuid>,
+    /// The time of a login with a passkey or through the identity provider.
+    #[serde(default)]
+    pub(crate) passwordless_at: Option<Timestamp>,
 }
 
 impl SessionGrant {
@@ -60,6 +71,9 @@ impl SessionGrant {
             credential,
             epoch: epoch.epoch,
             acting: None,
+            is_multi_factor: false,
+            passkey: None,
+            passwordless_at: None,
         }
     }
 }

@@ -11,6 +11,7 @@ const TOP_LAYER: &[&str] = &[
     "auth_state",
     "authenticator",
     "credentials",
+    "federation",
     "membership",
     "Authenticator",
     "Exchange",

@@ -30,6 +30,7 @@ mod explain;
 mod fake;
 #[cfg(test)]
 mod fake_ldap;
+mod federation;
 #[doc(hidden)]
 pub mod fuzz;
 mod grant;
@@ -50,7 +51,11 @@ mod tls;
 mod vault;
 mod verify;
 
-pub use authenticator::Authenticator;
+pub use authenticator::{
+    Authenticator,
+    oidc::{OidcFlow, OidcRequest, OidcTrial},
+    two_factor::{PendingLogin, SecondStep},
+};
 pub use connection_limiter::{
     ConnectionLimitError, ConnectionLimiter, ConnectionPermit, client_network,
 };
@@ -69,6 +74,7 @@ pub use policy::{
     access::{AccessRule, Network},
     proxy_authz::ProxyGrant,
     session_monitor::{SessionEndReason, SessionWatch},
+    two_factor::{TwoFactorPolicy, TwoFactorRequirement, TwoFactorScope},
 };
 pub use sasl::{Base64Driver, Base64Step, Exchange, SaslDriver, SaslProfile, Step};
 pub use state::{
@@ -87,7 +93,11 @@ pub use verify::{
     certificates::{RegisteredCertificate, Registrar, TrustedCa},
     kerberos::set_krb5_config_path,
     ntlm::{NetlogonForwarder, NtlmError},
-    oauth_token::{TokenError, TokenVerifier},
+    oidc::{OidcLink, OidcProvider},
+    one_time::LOGIN_STEP_TIMEOUT,
+    passkey::{
+        AuthenticatorResponse, PASSKEY_ALGORITHMS, Passkey, PasskeyAssertion, PasskeyRegistration,
+    },
     password::DirectoryAuthError,
     totp::{TotpEnrolment, TotpState},
 };

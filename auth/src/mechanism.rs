@@ -114,6 +114,12 @@ pub enum Mechanism {
     OauthBearer,
     /// HTTP Basic (RFC 7617), which authenticates a single request.
     Basic,
+    /// An OAuth access token through SASL XOAUTH2, the predecessor of OAUTHBEARER.
+    XOauth2,
+    /// A web sign-in at the identity provider (OpenID Connect).
+    OpenId,
+    /// A web sign-in with a passkey (WebAuthn).
+    Passkey,
 }
 
 impl Mechanism {
@@ -131,14 +137,22 @@ impl Mechanism {
             | Self::GssSpnego
             | Self::Negotiate
             | Self::External
-            | Self::OauthBearer => false,
+            | Self::OauthBearer
+            | Self::XOauth2
+            | Self::OpenId
+            | Self::Passkey => false,
         }
     }
 
-    /// Returns the name in [`MECHANISMS`], or `password` for [`Mechanism::Password`].
+    /// Returns the name in [`MECHANISMS`], or a description of a mechanism that no protocol
+    /// advertises.
     pub fn name(self) -> &'static str {
-        let row = MECHANISMS.iter().find(|spec| spec.mechanism == self);
-        row.map_or("password", |spec| spec.name)
+        match (MECHANISMS.iter().find(|spec| spec.mechanism == self), self) {
+            (Some(spec), _) => spec.name,
+            (None, Self::OpenId) => "OpenID Connect",
+            (None, Self::Passkey) => "passkey",
+            (None, _) => "password",
+        }
     }
 }
 
@@ -206,6 +220,13 @@ pub const MECHANISMS: &[MechanismSpec] = &[
     MechanismSpec {
         mechanism: Mechanism::OauthBearer,
         name: "OAUTHBEARER",
+        services: &[Service::Imap, Service::Pop3, Service::Submission],
+        needs_tls: true,
+        needs_keytab: false,
+    },
+    MechanismSpec {
+        mechanism: Mechanism::XOauth2,
+        name: "XOAUTH2",
         services: &[Service::Imap, Service::Pop3, Service::Submission],
         needs_tls: true,
         needs_keytab: false,

@@ -6,6 +6,7 @@
 //! | `upstream_throttle` | Could another attempt lock the account in the external directory? |
 //! | `admission` | May the account be used from this address with this mechanism? |
 //! | `access` | Do the access rules allow the service? |
+//! | `two_factor` | Does the account need a second factor? |
 //! | `proxy_authz`, `delegates` | May one user act as another? |
 //! | `session_monitor` | May an open session continue? |
 //! | `scram_availability` | Does SCRAM work for every user, so that it can be advertised? |
@@ -17,4 +18,5 @@ pub(crate) mod lockout;
 pub(crate) mod proxy_authz;
 pub(crate) mod scram_availability;
 pub(crate) mod session_monitor;
+pub(crate) mod two_factor;
 pub(crate) mod upstream_throttle;

@@ -97,15 +97,12 @@ impl Exchange {
                 Box::new(ScramExchange::new(inner.clone(), mechanism, origin.clone())),
             ),
             (Mechanism::External, _) => ExchangeState::External,
-            (Mechanism::OauthBearer, _) => match inner.bearer.get().cloned() {
-                Some(verifier) => ExchangeState::Bearer(Box::new(BearerExchange::new(
-                    inner.clone(),
-                    verifier,
-                    origin.clone(),
-                ))),
-                None => ExchangeState::Finished,
-            },
-            (Mechanism::Password, _) | (_, None) => ExchangeState::Finished,
+            (Mechanism::OauthBearer | Mechanism::XOauth2, _) => ExchangeState::Bearer(Box::new(
+                BearerExchange::new(inner.clone(), mechanism, origin.clone()),
+            )),
+            (Mechanism::Password | Mechanism::OpenId | Mechanism::Passkey, _) | (_, None) => {
+                ExchangeState::Finished
+            }
             (Mechanism::Gssapi, Some(acceptor)) => {
                 let kerberos =
                     KerberosExchange::new(inner.clone(), acceptor, mechanism, origin.clone());

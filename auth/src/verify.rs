@@ -10,14 +10,18 @@
 //! | `ntlm` | NTLMv2 responses |
 //! | `scram` | SCRAM-SHA-256 proofs |
 //! | `certificates` | Client certificates |
-//! | `oauth_token` | OAuth access tokens |
+//! | `oidc` | The ID tokens and access tokens of an identity provider |
+//! | `passkey` | WebAuthn assertions |
+//! | `one_time` | Challenges and other values that are valid only once |
 
 pub(crate) mod app_password;
 pub(crate) mod certificates;
 pub(crate) mod kerberos;
 pub(crate) mod keytab;
 pub(crate) mod ntlm;
-pub(crate) mod oauth_token;
+pub(crate) mod oidc;
+pub(crate) mod one_time;
+pub(crate) mod passkey;
 pub(crate) mod password;
 pub(crate) mod scram;
 pub(crate) mod spnego;

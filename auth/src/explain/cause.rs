@@ -52,6 +52,7 @@ pub(crate) enum FailureCause {
     WeakSession,
     Certificate,
     Token,
+    Passkey,
     NotKept,
     NotAuthorized,
     NotAllowedHere,
@@ -114,6 +115,7 @@ impl FailureCause {
         Self::WeakSession,
         Self::Certificate,
         Self::Token,
+        Self::Passkey,
         Self::NotKept,
         Self::NotAuthorized,
         Self::NotAllowedHere,
@@ -384,9 +386,14 @@ impl FailureCause {
                  period.",
             ),
             Self::Token => (
-                "The client's access token was rejected.",
-                "Have the user sign in again with the token's issuer. Check the token's validity \
-                 period and audience.",
+                "The identity provider's token was rejected, or matches no account.",
+                "Run a trial sign-in under Authentication › OpenID Connect. For a mail client, also \
+                 check the audience and scope of its access token.",
+            ),
+            Self::Passkey => (
+                "The passkey was rejected.",
+                "Have the user open the public URL and try again. A passkey that was removed must \
+                 be registered again.",
             ),
             Self::NotKept => (
                 "No SCRAM keys are stored for this user.",
@@ -468,6 +475,7 @@ impl FailureCause {
             AuthError::WeakEncryption(_) => Self::WeakSession,
             AuthError::Certificate(_) => Self::Certificate,
             AuthError::Token(_) => Self::Token,
+            AuthError::Passkey(_) => Self::Passkey,
             AuthError::NotKept(_) => Self::NotKept,
             AuthError::NotAuthorized(_) => Self::NotAuthorized,
             AuthError::NotAllowedHere(_) => Self::NotAllowedHere,

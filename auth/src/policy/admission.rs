@@ -56,6 +56,39 @@ impl Admission {
         if by_password && !prompts_for_totp(mechanism, origin.service) {
             self.check_password_only_login(identity.account.id, origin.service)?;
         }
+        self.check_two_factor_policy(identity, origin)
+    }
+
+    /// Works like [`Admission::admit`] for a login whose factors were counted by an identity provider
+    /// or an authenticator.
+    pub(crate) fn admit_federated(
+        &self,
+        account: Arc<Account>,
+        mechanism: Mechanism,
+        origin: &LoginOrigin,
+        is_multi_factor: bool,
+    ) -> Result<Identity, AuthError> {
+        let mut identity = self.admit_account(account, mechanism, origin, None)?;
+        identity.grant.is_multi_factor = is_multi_factor;
+        identity.grant.passwordless_at = Some(self.ctx.now());
+        self.check_two_factor_policy(identity, origin)
+    }
+
+    /// Rejects a login that does not satisfy the two-factor policy, unless the web UI can ask for
+    /// the second factor. It gets no session before it has done so.
+    fn check_two_factor_policy(
+        &self,
+        identity: Identity,
+        origin: &LoginOrigin,
+    ) -> Result<Identity, AuthError> {
+        let can_continue = origin.service == Service::Http
+            && matches!(
+                identity.mechanism,
+                Mechanism::Password | Mechanism::Negotiate | Mechanism::OpenId
+            );
+        if !can_continue && self.ctx.lacks_second_factor(&identity.grant, origin.service) {
+            return Err(AuthError::AppPasswordNeeded);
+        }
         Ok(identity)
     }
 

@@ -1,18 +1,13 @@
-//! OAUTHBEARER (RFC 7628), which authenticates with a token from an identity provider. It is
-//! offered once a token verifier is set.
+//! OAUTHBEARER (RFC 7628) and XOAUTH2, which authenticate with an access token from the identity
+//! provider.
 
-use std::{sync::Arc, time::Duration};
-
-use posthouse_directory::Account;
+use std::sync::Arc;
 
 use super::Step;
 use crate::{
-    AuthError, Identity, LoginOrigin, Mechanism,
-    auth_state::{AuthState, LoginFailure},
-    verify::{
-        oauth_token::{TokenError, TokenVerifier},
-        password::text::MAX_NAME_LEN,
-    },
+    AuthError, Identity, LoginOrigin, Mechanism, OidcProvider,
+    auth_state::AuthState,
+    verify::{oidc::rejected, password::text::MAX_NAME_LEN},
 };
 
 /// The separator between key/value pairs (§3.1).
@@ -21,9 +16,9 @@ const SEPARATOR: char = '\u{1}';
 const MAX_MESSAGE_LEN: usize = 16 * 1024;
 /// The maximum number of key/value pairs. The RFC defines three.
 const MAX_PAIRS: usize = 16;
-/// The timeout for verifying a token.
-const VERIFY_TIMEOUT: Duration =
-    if cfg!(test) { Duration::from_millis(50) } else { Duration::from_secs(10) };
+/// The error codes for the client (RFC 6750 §3.1).
+const INVALID_TOKEN: &str = "invalid_token";
+const INSUFFICIENT_SCOPE: &str = "insufficient_scope";
 
 #[derive(Debug, PartialEq, Eq)]
 struct InitialResponse<'a> {
@@ -33,7 +28,7 @@ struct InitialResponse<'a> {
 
 /// Parses the client's initial response. Returns `Ok(None)` for an empty token, with which a client
 /// asks for the server's requirements.
-fn parse(input: &[u8]) -> Result<Option<InitialResponse<'_>>, AuthError> {
+fn parse(mechanism: Mechanism, input: &[u8]) -> Result<Option<InitialResponse<'_>>, AuthError> {
     if input.len() > MAX_MESSAGE_LEN {
         return Err(malformed("the message is too long"));
     }
@@ -42,6 +37,9 @@ fn parse(input: &[u8]) -> Result<Option<InitialResponse<'_>>, AuthError> {
         .split_once(SEPARATOR)
         .ok_or_else(|| malformed("the message has no key/value pairs"))?;
     let authzid = match header.strip_suffix(',').and_then(|header| header.split_once(',')) {
+        _ if mechanism == Mechanism::XOauth2 => {
+            header.strip_prefix("user=").ok_or_else(|| malformed("the name is missing"))?
+        }
         // OAUTHBEARER does not support channel binding (§3.1).
         Some(("n" | "y", "")) => "",
         Some(("n" | "y", named)) => {
@@ -88,10 +86,10 @@ fn is_token(token: &str) -> bool {
     !body.is_empty() && body.bytes().all(plain)
 }
 
-/// An OAUTHBEARER exchange.
+/// An OAUTHBEARER or XOAUTH2 exchange.
 pub(super) struct BearerExchange {
     inner: Arc<AuthState>,
-    verifier: Arc<dyn TokenVerifier>,
+    mechanism: Mechanism,
     origin: LoginOrigin,
     phase: BearerPhase,
 }
@@ -105,12 +103,8 @@ enum BearerPhase {
 }
 
 impl BearerExchange {
-    pub(super) fn new(
-        inner: Arc<AuthState>,
-        verifier: Arc<dyn TokenVerifier>,
-        origin: LoginOrigin,
-    ) -> Self {
-        Self { inner, verifier, origin, phase: BearerPhase::Begin }
+    pub(super) fn new(inner: Arc<AuthState>, mechanism: Mechanism, origin: LoginOrigin) -> Self {
+        Self { inner, mechanism, origin, phase: BearerPhase::Begin }
     }
 
     /// Processes the client's next message.
@@ -119,79 +113,64 @@ impl BearerExchange {
             BearerPhase::Begin => self.begin(input).await,
             // The content of the client's reply is ignored.
             BearerPhase::ErrorSent(reason) => Step::Failed(reason),
-            BearerPhase::Finished => {
-                self.fail(anonymous_failure(malformed("the exchange has already finished")))
-            }
+            BearerPhase::Finished => self.fail(malformed("the exchange has already finished")),
         }
     }
 
     async fn begin(&mut self, input: &[u8]) -> Step {
-        let message = match parse(input) {
-            Ok(Some(message)) => message,
-            Ok(None) => {
-                let failure =
-                    anonymous_failure(AuthError::Token("the client sent no token".to_owned()));
-                return self.send_error_challenge("invalid_token", failure);
-            }
-            Err(reason) => return self.fail(anonymous_failure(reason)),
+        let provider = self.inner.oidc_provider().filter(OidcProvider::accepts_mail_clients);
+        let Some(provider) = provider else {
+            return self.fail(AuthError::NotAvailable(self.mechanism.name().to_owned()));
         };
-        let verified = self.verifier.verify(message.token, &self.origin);
-        let timed_out = |_| Err(TokenError::Unavailable("token verification timed out".to_owned()));
-        let name =
-            match tokio::time::timeout(VERIFY_TIMEOUT, verified).await.unwrap_or_else(timed_out) {
-                Ok(name) => name,
-                Err(error) => {
-                    return self.send_error_challenge(
-                        error.status(),
-                        anonymous_failure(error.into_auth_error()),
-                    );
-                }
-            };
-        let account = self.inner.directory.login(&name);
-        match self.identity(account.clone(), message.authzid).await {
-            Ok(identity) => {
-                self.inner.record_success(&identity, &self.origin);
-                Step::Done { identity, last: None }
+        let result = match parse(self.mechanism, input) {
+            Ok(Some(message)) => self.authenticate(&provider, message).await,
+            Ok(None) => Err((INVALID_TOKEN, self.record(rejected("the client sent none")))),
+            Err(reason) => return self.fail(reason),
+        };
+        match result {
+            Ok(identity) => Step::Done { identity, last: None },
+            // The error is sent as a challenge (§3.2.2).
+            Err((status, reason)) => {
+                self.phase = BearerPhase::ErrorSent(reason);
+                let error = serde_json::json!({
+                    "status": status,
+                    "scope": provider.mail_scope,
+                    "openid-configuration": provider.discovery_url(),
+                });
+                Step::Challenge(error.to_string().into_bytes())
             }
-            Err(reason) => self
-                .send_error_challenge("invalid_token", LoginFailure::new(reason, &name, account)),
         }
     }
 
-    async fn identity(
+    /// Verifies the token and records the result. The error includes the code for the client.
+    async fn authenticate(
         &self,
-        account: Option<Arc<Account>>,
-        authzid: &str,
-    ) -> Result<Identity, AuthError> {
-        let account = account.ok_or(AuthError::UnknownUser)?;
-        let identity = self.inner.admission.admit(account, Mechanism::OauthBearer, &self.origin)?;
-        self.inner.proxy.authorize(identity, authzid, &self.origin).await
-    }
-
-    /// Records the failure and sends it as a challenge (§3.2.2).
-    fn send_error_challenge(&mut self, status: &str, failure: LoginFailure) -> Step {
-        let mut answer = serde_json::Map::from_iter([("status".to_owned(), status.into())]);
-        if let Some(scope) = self.verifier.scope() {
-            answer.insert("scope".to_owned(), scope.into());
+        provider: &OidcProvider,
+        message: InitialResponse<'_>,
+    ) -> Result<Identity, (&'static str, AuthError)> {
+        let (inner, mechanism, origin) = (&self.inner, self.mechanism, &self.origin);
+        let claims = inner.verify_access_token(provider, message.token).await;
+        let claims = claims.map_err(|reason| (INVALID_TOKEN, self.record(reason)))?;
+        if !claims.has_scope(&provider.mail_scope) {
+            let reason = rejected(format!("it lacks the scope {}", provider.mail_scope));
+            return Err((INSUFFICIENT_SCOPE, self.record(reason)));
         }
-        if let Some(url) = self.verifier.configuration() {
-            answer.insert("openid-configuration".to_owned(), url.into());
-        }
-        self.phase = BearerPhase::ErrorSent(self.record_failure(failure));
-        Step::Challenge(serde_json::Value::Object(answer).to_string().into_bytes())
+        let account = inner.match_account(provider, &claims).ok().map(|found| found.account);
+        let result = match inner.admit_token_user(provider, &claims, mechanism, origin).await {
+            Ok(identity) => inner.proxy.authorize(identity, message.authzid, origin).await,
+            refused => refused,
+        };
+        let result = inner.record_outcome(result, account, mechanism, origin);
+        result.map_err(|reason| (INVALID_TOKEN, reason))
     }
 
-    fn fail(&self, failure: LoginFailure) -> Step {
-        Step::Failed(self.record_failure(failure))
+    fn fail(&self, reason: AuthError) -> Step {
+        Step::Failed(self.record(reason))
     }
 
-    fn record_failure(&self, failure: LoginFailure) -> AuthError {
-        self.inner.record_failure(failure, Mechanism::OauthBearer, &self.origin)
+    fn record(&self, reason: AuthError) -> AuthError {
+        self.inner.record_unnamed_failure(reason, self.mechanism, &self.origin)
     }
-}
-
-fn anonymous_failure(reason: AuthError) -> LoginFailure {
-    LoginFailure::new(reason, "", None)
 }
 
 fn malformed(text: &str) -> AuthError {
@@ -200,14 +179,9 @@ fn malformed(text: &str) -> AuthError {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_cluster::env::BoxFuture;
     use rand::{Rng, SeedableRng, rngs::StdRng};
 
     use super::*;
-    use crate::{
-        Service,
-        fake::{MemoryDirectory, authenticator, origin, user},
-    };
 
     const EXAMPLE: &str = "n,a=anna@example.test,\u{1}host=mail.example.test\u{1}port=143\u{1}\
          auth=Bearer vF9dft4qmTc2Nvb3RlckBhbHRhdmlzdGEuY29tCg==\u{1}\u{1}";
@@ -236,7 +210,7 @@ mod tests {
             ("", Err(())),
             (&many, Err(())),
         ] {
-            let got = parse(input.as_bytes());
+            let got = parse(Mechanism::OauthBearer, input.as_bytes());
             let got = got.map(|m| m.map(|m| (m.authzid, m.token))).map_err(|_| ());
             assert_eq!(got, expected, "{input:?}");
         }
@@ -256,7 +230,7 @@ mod tests {
                     _ => bytes.truncate(at.max(1)),
                 }
             }
-            if let Ok(Some(message)) = parse(&bytes) {
+            if let Ok(Some(message)) = parse(Mechanism::OauthBearer, &bytes) {
                 assert!(is_token(message.token) && !message.authzid.contains('\0'));
                 read += 1;
             }
@@ -264,75 +238,12 @@ mod tests {
         assert!(read > 1_000, "{read}");
     }
 
-    struct Issuer;
-
-    impl TokenVerifier for Issuer {
-        fn verify(&self, token: &str, _: &LoginOrigin) -> BoxFuture<Result<String, TokenError>> {
-            if token == "silent" {
-                return Box::pin(std::future::pending());
-            }
-            let verified = match token {
-                "anna" | "bert" | "gone" => Ok(token.to_owned()),
-                "calendar" => Err(TokenError::InsufficientScope),
-                "away" => Err(TokenError::Unavailable("nobody answers".to_owned())),
-                _ => Err(TokenError::Invalid("the signature is wrong".to_owned())),
-            };
-            Box::pin(async { verified })
-        }
-
-        fn scope(&self) -> Option<String> {
-            Some("mail".to_owned())
-        }
-
-        fn configuration(&self) -> Option<String> {
-            Some("https://id.example.test/.well-known/openid-configuration".to_owned())
-        }
-    }
-
-    #[tokio::test]
-    async fn valid_token_authenticates_and_errors_are_sent_as_json() {
-        let fake = MemoryDirectory::new();
-        let (auth, _folder) = authenticator(fake.clone()).await;
-        fake.put(user("anna", None));
-        fake.put(user("bert", None));
-        let tls = origin(Service::Imap, true);
-        assert!(!auth.offered_mechanisms(&tls).contains(&"OAUTHBEARER"), "nobody verifies tokens");
-        assert!(auth.start("OAUTHBEARER", tls.clone()).is_err());
-        auth.set_token_verifier(Arc::new(Issuer));
-        assert!(auth.offered_mechanisms(&tls).contains(&"OAUTHBEARER"));
-        assert!(!auth.offered_mechanisms(&origin(Service::Imap, false)).contains(&"OAUTHBEARER"));
-        for (token, authzid, expected) in [
-            ("anna", "", Ok("anna")),
-            ("anna", "anna", Ok("anna")),
-            ("anna", "bert", Err(("invalid_token", "not_authorized"))),
-            ("gone", "", Err(("invalid_token", "unknown_user"))),
-            ("forged", "", Err(("invalid_token", "token"))),
-            ("calendar", "", Err(("insufficient_scope", "token"))),
-            ("away", "", Err(("invalid_token", "directory_down"))),
-            ("silent", "", Err(("invalid_token", "directory_down"))),
-        ] {
-            let a = if authzid.is_empty() { String::new() } else { format!("a={authzid}") };
-            let message = format!("n,{a},\u{1}auth=Bearer {token}\u{1}\u{1}");
-            let mut exchange = auth.start("OAUTHBEARER", tls.clone()).unwrap();
-            match (exchange.step(message.as_bytes()).await, expected) {
-                (Step::Done { identity, .. }, Ok(name)) => assert_eq!(identity.account.name, name),
-                (Step::Challenge(json), Err((status, label))) => {
-                    let json: serde_json::Value = serde_json::from_slice(&json).unwrap();
-                    assert_eq!(json["status"], status);
-                    assert_eq!(
-                        (json["scope"].as_str(), json.as_object().unwrap().len()),
-                        (Some("mail"), 3)
-                    );
-                    // The failure is recorded before the client replies.
-                    let recorded = auth.failures(None, 100);
-                    assert_eq!(recorded[0].reason.label(), label, "{token}");
-                    let Step::Failed(reason) = exchange.step(b"\x01").await else { panic!() };
-                    assert_eq!(reason.label(), label);
-                    assert_eq!(auth.failures(None, 100).len(), recorded.len(), "once");
-                    assert!(matches!(exchange.step(b"\x01").await, Step::Failed(_)));
-                }
-                (got, _) => panic!("{token}: {got:?}"),
-            }
-        }
+    #[test]
+    fn parses_xoauth2() {
+        let parse =
+            |input: &'static str| parse(Mechanism::XOauth2, input.as_bytes()).ok().flatten();
+        let expected = InitialResponse { authzid: "anna@example.test", token: "abc" };
+        assert_eq!(parse("user=anna@example.test\u{1}auth=Bearer abc\u{1}\u{1}"), Some(expected));
+        assert_eq!(parse("n,,\u{1}auth=Bearer abc\u{1}\u{1}"), None);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{Account, AccountId, AccountOrigin, AccountState, Actor, Change};
+use posthouse_directory::{Account, AccountOrigin, AccountState, Actor, Change};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
@@ -122,13 +122,14 @@ async fn authenticate(
         }
         _ => {}
     }
-    if admission::prompts_for_totp(attempt.mechanism, attempt.origin.service) {
-        let result = inner.verify_second_factor(authenticated.id, code).await;
-        result.map_err(|reason| {
-            LoginFailure::new(reason, &attempt.name, Some(authenticated.clone()))
-        })?;
+    let account = authenticated.clone();
+    if !admission::prompts_for_totp(attempt.mechanism, attempt.origin.service)
+        || !inner.totp_state(account.id).enabled
+    {
+        return Ok(identity);
     }
-    Ok(identity)
+    let result = inner.verify_second_factor(identity, code).await;
+    result.map_err(|reason| LoginFailure::new(reason, &attempt.name, Some(account)))
 }
 
 /// Stores any missing derived credentials of a verified local password in the background.
@@ -359,16 +360,14 @@ async fn fail_after_dummy_hash(
 }
 
 impl AuthState {
-    /// Verifies the second factor after a correct password. Wrong codes have their own counter,
-    /// which a correct password does not reset.
-    async fn verify_second_factor(
+    /// Verifies the second factor after the first. Wrong codes have their own counter, which a
+    /// correct password does not reset.
+    pub(crate) async fn verify_second_factor(
         &self,
-        account: AccountId,
+        mut identity: Identity,
         code: Option<&str>,
-    ) -> Result<(), AuthError> {
-        if !self.totp_state(account).enabled {
-            return Ok(());
-        }
+    ) -> Result<Identity, AuthError> {
+        let account = identity.proxy_user.as_ref().unwrap_or(&identity.account).id;
         let Some(code) = code.filter(|code| !code.trim().is_empty()) else {
             return Err(AuthError::SecondFactorWanted);
         };
@@ -378,10 +377,11 @@ impl AuthState {
                 "too many incorrect two-factor codes for this account".to_owned(),
             ));
         }
-        if !self.totp_verify(&self.used_codes, account, code).await {
+        if !self.totp_verify(&self.used_values, account, code).await {
             return Err(AuthError::SecondFactorWrong);
         }
         self.lockout.record_totp_success(account);
-        Ok(())
+        identity.grant.is_multi_factor = true;
+        Ok(identity)
     }
 }

@@ -323,6 +323,9 @@ mod tests {
             credential: None,
             epoch: 0,
             acting: None,
+            is_multi_factor: false,
+            passkey: None,
+            passwordless_at: None,
         }
     }
 

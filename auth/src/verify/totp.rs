@@ -1,10 +1,9 @@
 //! The second factor for web logins: TOTP (RFC 6238 with SHA-1, six digits and 30 seconds) and
 //! recovery codes.
 
-use std::{collections::HashSet, time::Duration};
+use std::time::Duration;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, ChangeRefusedError, DocumentSpace,
@@ -21,6 +20,7 @@ use zeroize::Zeroizing;
 use crate::{
     context::AuthContext,
     credential::{document_key, fixed, put_credential},
+    verify::one_time::{UsedValues, WRITE_TIMEOUT},
 };
 
 /// The secret length in bytes. RFC 4226 §4 R6 requires 128 bits and recommends 160.
@@ -39,8 +39,6 @@ const USED_CODES_SPACE: &str = "totp-used";
 const USED_RECOVERY_SPACE: &str = "totp-recovery-used";
 /// The lifetime of a used recovery code's marker, which is effectively unlimited.
 const USED_RECOVERY_TTL: Duration = Duration::from_secs(100 * 366 * 24 * 3_600);
-/// How long a login waits for its code to be marked as used on all nodes.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 const ALPHABET32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const RECOVERY_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
@@ -56,10 +54,6 @@ pub struct StoredTotp {
     /// overwrite each other.
     recovery: Vec<String>,
 }
-
-/// The TOTP codes that were used on this node.
-#[derive(Default)]
-pub(crate) struct UsedCodes(Mutex<HashSet<Vec<u8>>>);
 
 /// The secret that is shown once during enrolment.
 pub struct TotpEnrolment {
@@ -239,7 +233,7 @@ impl AuthContext {
     /// rejected.
     pub(crate) async fn totp_verify(
         &self,
-        used: &UsedCodes,
+        used: &UsedValues,
         account: AccountId,
         typed: &str,
     ) -> bool {
@@ -248,7 +242,9 @@ impl AuthContext {
         if typed.len() == DIGITS {
             let Some(secret) = self.totp_secret(account, &document) else { return false };
             let Some(step) = matching_step(&secret, &typed, self.now()) else { return false };
-            return self.consume_code(used, account, step).await;
+            // A code must be accepted only once (RFC 6238 §5.2).
+            let marker = self.consume_code_change(account, step);
+            return self.consume(used, &code_key(account, step), marker).await;
         }
         self.use_recovery_code(account, &document, &typed.to_ascii_lowercase()).await
     }
@@ -257,42 +253,9 @@ impl AuthContext {
         self.vault.unseal(&context(account), &STANDARD.decode(&document.secret).ok()?)
     }
 
-    /// Marks a code as used and returns whether it was unused (RFC 6238 §5.2). Without a quorum, it
-    /// is marked on this node only.
-    async fn consume_code(&self, used: &UsedCodes, account: AccountId, step: u64) -> bool {
-        let key = code_key(account, step);
-        if !used.0.lock().insert(key.clone()) {
-            return false;
-        }
-        {
-            let mut used = used.0.lock();
-            if used.len() > 65_536 {
-                used.clear();
-                used.insert(key.clone());
-            }
-        }
-        if !self.directory.is_writable() {
-            return true;
-        }
-        let change = self.consume_code_change(account, step);
-        let change =
-            self.directory.change(Actor::System("two-factor authentication".to_owned()), change);
-        match tokio::time::timeout(WRITE_TIMEOUT, change).await {
-            Ok(Err(ChangeError::Refused(_))) => false,
-            Ok(Ok(()) | Err(_)) | Err(_) => true,
-        }
-    }
-
-    /// Returns the change that marks a code as used on all nodes. The change is rejected if the
-    /// code was already used.
     fn consume_code_change(&self, account: AccountId, step: u64) -> Change {
-        Change::PutEphemeral {
-            space: USED_CODES_SPACE.to_owned(),
-            key: code_key(account, step),
-            value: Some(Vec::new()),
-            expires: self.now().after(Duration::from_secs(STEP_SECS * (2 * WINDOW_STEPS + 2))),
-            only_new: true,
-        }
+        let lifetime = Duration::from_secs(STEP_SECS * (2 * WINDOW_STEPS + 2));
+        self.use_marker(USED_CODES_SPACE, &code_key(account, step), lifetime)
     }
 
     fn recovery_hash(&self, account: AccountId, code: &str) -> String {
@@ -320,13 +283,8 @@ impl AuthContext {
         let left = self.totp_state(account).recovery_codes.saturating_sub(1);
         let audit_entry = format!("used a recovery code ({left} remaining)");
         // Of two concurrent uses, the second finds the marker and fails.
-        let once = Change::PutEphemeral {
-            space: USED_RECOVERY_SPACE.to_owned(),
-            key: recovery_key(account, &hash),
-            value: Some(Vec::new()),
-            expires: self.now().after(USED_RECOVERY_TTL),
-            only_new: true,
-        };
+        let once =
+            self.use_marker(USED_RECOVERY_SPACE, &recovery_key(account, &hash), USED_RECOVERY_TTL);
         let all = Change::All(vec![once, Change::Audit(audit_entry)]);
         let used = self.directory.change(Actor::Account(account), all);
         matches!(tokio::time::timeout(WRITE_TIMEOUT, used).await, Ok(Ok(())))

@@ -134,6 +134,14 @@ document_spaces! {
     AlertChannel: "alert channel", "alert channel", 16, Nothing;
     /// Silences, which suppress matching alerts for a limited time. Key: silence id.
     AlertSilence: "alert silence", "alert silence", 16, Nothing;
+    /// The users who must use two-factor authentication. Key: the nil UUID.
+    TwoFactorPolicy: "two-factor policy", "two-factor policy", 16, Nothing;
+    /// Passkeys. Key: account id, then passkey id, 16 bytes each.
+    Passkey: "passkey", "passkey", 16, Account;
+    /// The OpenID Connect provider. Key: the nil UUID.
+    OidcProvider: "oidc provider", "identity provider", 16, Nothing;
+    /// The identity provider's user who may sign in to an account. Key: account.
+    OidcLink: "oidc link", "link to the identity provider", 16, Account;
 }
 
 impl DocumentSpace {

@@ -149,9 +149,9 @@ fn cases(mechanism: Mechanism) -> Vec<Case> {
                 ("acts as another without a right", with_certificate(Some(true), "bob"), false),
             ]
         }
-        // The mechanism is implemented, but stays disabled while no token verifier is configured.
-        Mechanism::OauthBearer => vec![("token", Credential::Bearer, false)],
-        Mechanism::Password => Vec::new(),
+        // These mechanisms are disabled without an identity provider.
+        Mechanism::OauthBearer | Mechanism::XOauth2 => vec![("token", Credential::Bearer, false)],
+        Mechanism::Password | Mechanism::OpenId | Mechanism::Passkey => Vec::new(),
     }
 }
 

@@ -6,7 +6,7 @@ use std::{net::IpAddr, sync::Arc};
 use posthouse_directory::{Account, AccountId, AccountState, Change, DocumentSpace};
 
 use crate::{
-    Service,
+    Passkey, Service,
     context::AuthContext,
     credential::{document_key, fixed, put_credential, verifier_hash},
     grant::{SessionEpoch, SessionGrant},
@@ -42,6 +42,12 @@ pub enum SessionEndReason {
     /// invalid.
     #[error("the service account is no longer authorised to act as this user")]
     ProxyRevoked,
+    /// The passkey used for the login was removed.
+    #[error("the passkey was removed")]
+    PasskeyRemoved,
+    /// The login had one factor, and the two-factor policy now applies to the account.
+    #[error("two-factor authentication is now required")]
+    SecondFactorRequired,
 }
 
 impl SessionEndReason {
@@ -56,6 +62,8 @@ impl SessionEndReason {
             Self::SignedOut => "all sessions of the account were ended, sign in again",
             Self::NotAllowedHere => "the service is no longer allowed from this address",
             Self::ProxyRevoked => "the right to act as another user was revoked",
+            Self::PasskeyRemoved => "the passkey was removed",
+            Self::SecondFactorRequired => "two-factor authentication is now required",
         }
     }
 }
@@ -78,13 +86,19 @@ impl AuthContext {
                 return Err(SessionEndReason::ProxyRevoked);
             }
         }
+        if self.lacks_second_factor(grant, service) {
+            return Err(SessionEndReason::SecondFactorRequired);
+        }
         let allowed = rules.check(&*self.directory, grant.account, service, address);
         allowed.map_err(|_| SessionEndReason::NotAllowedHere)?;
         Ok(account)
     }
 
     /// Returns the account if it is usable and the credentials of the grant are still valid.
-    fn validate_grant(&self, grant: &SessionGrant) -> Result<Arc<Account>, SessionEndReason> {
+    pub(crate) fn validate_grant(
+        &self,
+        grant: &SessionGrant,
+    ) -> Result<Arc<Account>, SessionEndReason> {
         let account = self.directory.account(grant.account).ok_or(SessionEndReason::Removed)?;
         let check_state = if grant.acting.is_some() { check_proxy_target } else { check_usable };
         if check_state(&account, self.now()).is_err() {
@@ -110,6 +124,11 @@ impl AuthContext {
                 .is_none()
         {
             return Err(SessionEndReason::CredentialRevoked);
+        }
+        if let Some(id) = grant.passkey
+            && !matches!(self.directory.get::<Passkey>((grant.account.0, id)), Ok(Some(_)))
+        {
+            return Err(SessionEndReason::PasskeyRemoved);
         }
         Ok(account)
     }

@@ -338,6 +338,8 @@ fn revocation_reply(cause: &SessionEndReason) -> Reply {
         }
         SessionEndReason::PasswordChanged
         | SessionEndReason::CredentialRevoked
+        | SessionEndReason::PasskeyRemoved
+        | SessionEndReason::SecondFactorRequired
         | SessionEndReason::SignedOut
         | SessionEndReason::NotAllowedHere
         | SessionEndReason::ProxyRevoked => Reply::AuthRevoked,
