@@ -33,6 +33,11 @@ pub struct CredentialsView {
     pub totp: bool,
     /// The number of unused recovery codes.
     pub recovery_codes: usize,
+    /// The passkeys, oldest first.
+    #[serde(default)]
+    pub passkeys: Vec<crate::PasskeyView>,
+    /// The identity provider's user who may sign in to the account.
+    pub oidc_subject: Option<String>,
 }
 
 /// An app password to create.

@@ -41,6 +41,7 @@ mod resources;
 mod retained_mailboxes;
 mod settings;
 mod sharing;
+mod sign_in;
 mod sources;
 mod status;
 mod templates;
@@ -144,6 +145,10 @@ pub use sharing::{
     AccessLevel, ColleagueView, DelegateInput, MailFolderList, MailFolderName, MailFolderView,
     PublicFoldersView, ShareInput, ShareView, SharedMailboxInput, SharedMailboxPage,
     SharedMailboxView,
+};
+pub use sign_in::{
+    OidcLinkInput, OidcProviderInput, OidcProviderView, OidcSettings, PasskeyView,
+    TwoFactorDeadline, TwoFactorPolicyInput, TwoFactorPolicyView,
 };
 pub use sources::{
     KindName, SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview,

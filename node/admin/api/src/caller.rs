@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use axum::{
     extract::FromRequestParts,
-    http::{HeaderMap, header, request::Parts},
+    http::{HeaderMap, request::Parts},
 };
 use posthouse_archive::SearchRight;
 use posthouse_auth::{DeviceKind, Identity};
@@ -13,11 +13,7 @@ use posthouse_http::Peer;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{HttpContext, Problem, admin_networks};
-
-/// The name of the session cookie. The `__Host-` prefix makes browsers require `Secure`, `Path=/`
-/// and no `Domain`.
-pub(crate) const SESSION_COOKIE: &str = "__Host-posthouse";
+use crate::{HttpContext, Problem, admin_networks, cookie::Cookie};
 
 /// The permission that an operation requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, ToSchema)]
@@ -72,6 +68,8 @@ pub struct Caller {
     /// Whether the caller used an app password. App passwords are stored on devices, so they grant
     /// neither administrative rights nor write access to this API.
     pub(crate) uses_app_password: bool,
+    /// Whether the caller has just signed in with a passkey or at the identity provider.
+    pub(crate) is_recent_passwordless: bool,
     /// Whether the session is on a private or a public computer.
     pub(crate) computer: DeviceKind,
     /// The client's IP address, or `None` for the local command line.
@@ -89,6 +87,7 @@ impl Caller {
             account: None,
             mechanism: "local token".to_owned(),
             uses_app_password: false,
+            is_recent_passwordless: false,
             computer: DeviceKind::Unknown,
             address: None,
             outside_admin_networks: false,
@@ -109,6 +108,7 @@ impl Caller {
             actor: Actor::Account(identity.account.id),
             rights: if is_outside { Rights::None } else { identity.rights },
             mechanism: identity.mechanism.name().to_owned(),
+            is_recent_passwordless: context.auth.is_recent_passwordless(&identity),
             account: Some(identity.account),
             uses_app_password: false,
             computer: DeviceKind::Unknown,
@@ -205,14 +205,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
 
 /// Returns the session token from the request's cookie.
 pub(crate) fn session_token(headers: &HeaderMap) -> Option<&str> {
-    headers
-        .get_all(header::COOKIE)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|value| value.split(';'))
-        .filter_map(|pair| pair.trim().split_once('='))
-        .find(|(name, _)| *name == SESSION_COOKIE)
-        .map(|(_, token)| token)
+    Cookie::SESSION.read(headers)
 }
 
 #[cfg(test)]

@@ -77,10 +77,13 @@ async fn metrics(
 ) -> Result<Response, Problem> {
     if !is_local(&request) {
         let (parts, _) = request.into_parts();
-        access::authenticate(&context, &parts)
-            .await?
-            .ok_or_else(Problem::unauthenticated)?
-            .require(Permission::Read)?;
+        let caller = access::authenticate(&context, &parts).await?;
+        let mut caller = caller.ok_or_else(Problem::unauthenticated)?;
+        // An app password has no role elsewhere, but a scraper cannot provide a second factor.
+        if let Some(account) = caller.account.as_ref().filter(|_| !caller.outside_admin_networks) {
+            caller.rights = context.directory.rights(account.id);
+        }
+        caller.require(Permission::Read)?;
     }
     let kind = [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
     let (gauges, alerts) =

@@ -11,6 +11,7 @@ mod admin_networks;
 mod api;
 mod caller;
 mod context;
+mod cookie;
 mod csrf;
 mod gauges;
 mod health;

@@ -39,6 +39,8 @@ pub enum AuthCommand {
     },
     #[command(flatten)]
     Credentials(super::credentials::CredentialCommand),
+    #[command(flatten)]
+    SignIn(super::sign_in::SignInCommand),
 }
 
 pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<()> {
@@ -58,6 +60,7 @@ pub(super) async fn auth(session: &CliSession, command: AuthCommand) -> Result<(
         AuthCommand::Credentials(command) => {
             super::credentials::credentials(session, command).await
         }
+        AuthCommand::SignIn(command) => super::sign_in::run(session, command).await,
         AuthCommand::Keytab => session.print_object(&session.get("keytab").await?),
         AuthCommand::PutKeytab { file } => {
             let keytab =

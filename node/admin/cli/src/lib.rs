@@ -70,6 +70,7 @@ mod selfcheck;
 mod settings;
 mod setup_notice;
 mod sharing;
+mod sign_in;
 mod sources;
 mod status;
 mod stores;

@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
-use super::{negotiate, session};
+use super::{negotiate, passkeys, session};
 use crate::{Caller, HttpContext};
 
 /// The initial data of the web UI.
@@ -35,6 +35,10 @@ pub(crate) struct BootstrapData {
     preferences: Value,
     /// Whether single sign-on is available to this client.
     tickets: bool,
+    /// The name of the identity provider, if users can sign in with OpenID Connect.
+    identity_provider: Option<String>,
+    /// The host name at which passkeys work.
+    passkey_host: String,
 }
 
 impl BootstrapData {
@@ -61,6 +65,12 @@ impl BootstrapData {
             session: caller.map(|caller| session::view(context, caller)),
             preferences: stored.map(|stored| stored.0.into()).unwrap_or_default(),
             tickets: negotiate::is_offered(context, peer),
+            identity_provider: context
+                .auth
+                .oidc_provider()
+                .filter(|it| it.enabled)
+                .map(|it| it.name),
+            passkey_host: passkeys::host(context),
         }
     }
 }

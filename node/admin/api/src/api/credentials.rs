@@ -15,13 +15,13 @@ use posthouse_api_types::{
     NewAppPassword, UnlockInput,
 };
 use posthouse_auth::{AccessRule, CredentialId, Network, Service, TotpState};
-use posthouse_directory::{Account, AccountId, Change, DocumentSpace, Relay};
+use posthouse_directory::{Account, AccountId, Actor, Change, DocumentSpace, Relay};
 use posthouse_http::Peer;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{accounts, networks, session};
+use super::{accounts, networks, passkeys, session};
 use crate::{Caller, HttpContext, Input, Problem, caller::session_token, problem::PathParams};
 
 /// An app password to create for the caller.
@@ -56,7 +56,8 @@ pub(crate) struct NewTotpView {
 #[derive(Deserialize, ToSchema)]
 #[schema(as = Proof)]
 pub(crate) struct ReauthenticationInput {
-    /// Password.
+    /// The password. It may be empty for ten minutes after a sign-in with a passkey or at the
+    /// identity provider.
     #[schema(format = Password)]
     pub(super) password: String,
     /// Code of the second factor, or a recovery code.
@@ -69,14 +70,14 @@ pub(crate) struct ReauthenticationInput {
 #[schema(as = Code)]
 pub(crate) struct TotpCodeInput {
     /// The code.
-    code: String,
+    pub(super) code: String,
 }
 
 /// Recovery codes, shown once.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RecoveryCodes {
     /// The codes. Each can be used once instead of a second-factor code.
-    recovery_codes: Vec<String>,
+    pub(super) recovery_codes: Vec<String>,
 }
 
 fn view(context: &HttpContext, account: AccountId) -> CredentialsView {
@@ -93,7 +94,9 @@ fn view(context: &HttpContext, account: AccountId) -> CredentialsView {
             last_service: one.last_use.map(|last| last.service),
         })
         .collect();
-    CredentialsView { app_passwords, totp: enabled, recovery_codes }
+    let passkeys = context.auth.passkeys(account).into_iter().map(passkeys::view).collect();
+    let oidc_subject = context.auth.oidc_subject(account);
+    CredentialsView { app_passwords, totp: enabled, recovery_codes, passkeys, oidc_subject }
 }
 
 pub(super) fn caller_account(caller: &Caller) -> Result<Arc<Account>, Problem> {
@@ -175,8 +178,15 @@ async fn begin_totp(
     Input(input): Input<ReauthenticationInput>,
 ) -> Result<(StatusCode, Json<NewTotpView>), Problem> {
     let account = reauthenticate(&context, &caller, &peer, &input).await?;
-    let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
-    let new = context.auth.begin_totp(caller.actor.clone(), &account, &name).await?;
+    begin_enrolment(&context, &account).await
+}
+
+pub(super) async fn begin_enrolment(
+    context: &HttpContext,
+    account: &Account,
+) -> Result<(StatusCode, Json<NewTotpView>), Problem> {
+    let name = context.directory.address_of(account).unwrap_or_else(|| account.name.clone());
+    let new = context.auth.begin_totp(Actor::Account(account.id), account, &name).await?;
     let view = NewTotpView { secret: new.secret.to_string(), uri: new.uri.to_string() };
     Ok((StatusCode::CREATED, Json(view)))
 }
@@ -202,7 +212,7 @@ async fn confirm_totp(
             // created.
             let cookie = match current {
                 Some(identity) => {
-                    let identity = context.auth.advance_session_epoch(identity);
+                    let identity = context.auth.after_totp_enrolment(identity);
                     let seat = session::seat(&context, &peer, &headers);
                     session::replace_session(
                         &context,
@@ -218,11 +228,31 @@ async fn confirm_totp(
             let cookie = cookie.into_iter().map(|cookie| (header::SET_COOKIE, cookie));
             Ok((AppendHeaders(cookie), Json(RecoveryCodes { recovery_codes })).into_response())
         }
-        None => Err(Problem::invalid("code", "the code is incorrect").remedy(
-            "Check the clock on your phone, and enter the code that the authenticator \
-                app shows now.",
-        )),
+        None => Err(wrong_code()),
     }
+}
+
+pub(super) fn wrong_code() -> Problem {
+    Problem::invalid("code", "the code is incorrect").remedy(
+        "Check the clock on your phone, and enter the code that the authenticator app shows now.",
+    )
+}
+
+/// Fails if the two-factor policy applies to an account that has exactly one second factor.
+pub(super) fn check_not_last_factor(
+    context: &HttpContext,
+    account: AccountId,
+) -> Result<(), Problem> {
+    let auth = &context.auth;
+    let factors = auth.passkeys(account).len() + usize::from(auth.totp(account).enabled);
+    if factors == 1 && auth.is_two_factor_enforced(account) {
+        let message = "your account requires two-factor authentication";
+        let problem = Problem::new(StatusCode::CONFLICT, "refused", message);
+        return Err(
+            problem.remedy("Add a passkey or an authenticator app before you remove this one.")
+        );
+    }
+    Ok(())
 }
 
 /// Disables the caller's second factor. The password and a code are required.
@@ -234,6 +264,7 @@ async fn remove_own_totp(
     peer: Peer,
     Input(input): Input<ReauthenticationInput>,
 ) -> Result<StatusCode, Problem> {
+    check_not_last_factor(&context, caller_account(&caller)?.id)?;
     let account = reauthenticate(&context, &caller, &peer, &input).await?;
     context.auth.remove_totp(caller.actor.clone(), account.id).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -248,6 +279,14 @@ pub(super) async fn reauthenticate(
     input: &ReauthenticationInput,
 ) -> Result<Arc<Account>, Problem> {
     let account = caller_account(caller)?;
+    if input.password.is_empty() {
+        let message = "your identity must be confirmed";
+        let remedy = "Enter your password. If you have none, sign out, sign in again, and repeat \
+            this within ten minutes.";
+        let problem = Problem::new(StatusCode::UNAUTHORIZED, "sign_on_failed", message);
+        let problem = problem.field("password").remedy(remedy);
+        return if caller.is_recent_passwordless { Ok(account) } else { Err(problem) };
+    }
     let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
     let code = Some(input.code.as_str());
     let verified =

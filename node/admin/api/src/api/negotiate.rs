@@ -52,6 +52,8 @@ pub(crate) async fn negotiate(
         Outcome::Authenticated { identity, final_token, .. } => {
             let response =
                 start_session(&context, peer.address().into(), &headers, identity).await?;
+            // A browser would take a token in a 401 response for a further challenge.
+            let final_token = final_token.filter(|_| response.status().is_success());
             Ok(with_www_authenticate(response, final_token))
         }
         Outcome::Failed(reason) => Err(login_error(&reason)),

@@ -11,18 +11,17 @@ use axum::{
 use posthouse_api_macros::operation;
 use posthouse_api_types::FailureView;
 use posthouse_api_types::RightsName;
-use posthouse_auth::{AuthError, DeviceKind, Identity, PasswordChangeError, SessionClient};
+use posthouse_auth::{
+    AuthError, DeviceKind, Identity, PasswordChangeError, PendingLogin, SecondStep, SessionClient,
+};
 use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights};
 use posthouse_http::Peer;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::login_failures;
-use crate::{
-    Caller, HttpContext, Input, Problem,
-    caller::{SESSION_COOKIE, session_token},
-};
+use super::{login_failures, second_step, two_factor_policy};
+use crate::{Caller, HttpContext, Input, Problem, caller::session_token, cookie::Cookie};
 
 /// A sign-in request.
 // This type holds a secret, so it must not implement `Debug`.
@@ -88,6 +87,9 @@ pub(crate) struct WhoAmI {
     /// Whether the account has administrative or archive search rights that do not apply, because
     /// the setting `admin.networks` does not include the caller's IP address.
     outside_admin_networks: bool,
+    /// The time by which the user must set up two-factor authentication, in milliseconds since the
+    /// Unix epoch; null if that is not necessary.
+    two_factor_due: Option<u64>,
 }
 
 pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
@@ -116,13 +118,18 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
             }),
         address: caller.address.map(|address| address.to_string()),
         outside_admin_networks: caller.outside_admin_networks,
+        two_factor_due: account
+            .and_then(|account| two_factor_policy::enrolment_deadline(context, account.id))
+            // A session that outlasts the deadline has had a second factor at the identity provider.
+            .filter(|deadline| *deadline > context.env.clock.now().0),
     }
 }
 
 /// Signs in with a name and password and sets the session cookie. Besides `sign_on_failed`, the
 /// error code can be `second_factor` (also send the code), `password_expired` (also send a new
 /// password; the remedy states the password policy) or `password_expired_elsewhere` (the password
-/// can be changed only in the external directory).
+/// can be changed only in the external directory). If the two-factor policy asks for more, any way
+/// of signing in fails with `second_step_code`, `second_step_enrolment` or `second_step_passkey`.
 #[operation(POST "/session", Anonymous, without_quorum, operation_id = "sign_on", tag = "session",
     responses((status = 200, body = WhoAmI)))]
 async fn login(
@@ -133,9 +140,18 @@ async fn login(
 ) -> Result<Response, Problem> {
     let LoginInput { name, password, code, new_password, public } = &form;
     let (auth, origin) = (&context.auth, peer.origin());
-    let identity = if new_password.is_empty() {
+    // The password alone must not be sufficient to change it if a passkey is required.
+    let account = context.directory.user_by_login(&auth.qualify_name(name, &origin));
+    let needs_passkey = account.is_some_and(|account| {
+        auth.is_two_factor_enforced(account.id)
+            && auth.second_step(account.id) == SecondStep::Passkey
+    });
+    let identity = if new_password.is_empty() || needs_passkey {
         let verified = auth.verify_web_login(name, password, Some(code), &origin).await;
         verified.map_err(|reason| {
+            if needs_passkey && reason == AuthError::PasswordExpired {
+                return second_step::problem(SecondStep::Passkey);
+            }
             password_expired_error(&context, &auth.qualify_name(name, &origin), &reason)
                 .unwrap_or_else(|| login_error(&reason))
         })
@@ -143,14 +159,17 @@ async fn login(
         let renewed = auth.change_password(name, password, new_password, Some(code), &origin).await;
         renewed.map_err(|failure| password_change_error(failure, ("password", "new_password")))
     };
-    let identity = identity?;
+    start_session(&context, session_client(&peer, *public), &headers, identity?).await
+}
+
+/// Describes a browser that has declared whether it is on a public computer, or has not.
+pub(super) fn session_client(peer: &Peer, public: Option<bool>) -> SessionClient {
     let computer = match public {
         Some(true) => DeviceKind::Public,
         Some(false) => DeviceKind::Own,
         None => DeviceKind::Unknown,
     };
-    start_session(&context, SessionClient { address: peer.address(), computer }, &headers, identity)
-        .await
+    SessionClient { address: peer.address(), computer }
 }
 
 /// Returns the error for a password that is correct but can only be used to set a new one.
@@ -215,13 +234,17 @@ pub(crate) fn login_error(reason: &AuthError) -> Problem {
 }
 
 /// Starts a session with a fresh token. Any session that the browser presented is ended, to prevent
-/// session fixation.
+/// session fixation. If the two-factor policy asks for more, the response is an error instead.
 pub(crate) async fn start_session(
     context: &HttpContext,
     seat: SessionClient,
     headers: &HeaderMap,
     identity: Identity,
 ) -> Result<Response, Problem> {
+    if let Some(step) = context.auth.missing_step(&identity) {
+        let login = PendingLogin { identity, device: seat.computer };
+        return Ok(second_step::suspend(context, &login, step));
+    }
     if let Some(old) = session_token(headers) {
         context.auth.end_session(old).await;
     }
@@ -265,7 +288,8 @@ async fn new_cookie(
 ) -> Result<String, AuthError> {
     let token = context.auth.create_session(identity, seat).await?;
     let length = context.auth.session_timeouts(identity.account.domain, seat.computer).length;
-    Ok(cookie(&token, (seat.computer == DeviceKind::Own).then_some(length.as_secs())))
+    Ok(Cookie::SESSION
+        .format(&token, (seat.computer == DeviceKind::Own).then_some(length.as_secs())))
 }
 
 /// Returns the client address and the computer type (public or private) of the current session, so
@@ -273,11 +297,6 @@ async fn new_cookie(
 pub(crate) fn seat(context: &HttpContext, peer: &Peer, headers: &HeaderMap) -> SessionClient {
     let computer = session_token(headers).map(|one| context.auth.session_device(one));
     SessionClient { address: peer.address(), computer: computer.unwrap_or_default() }
-}
-
-fn cookie(token: &str, max_age: Option<u64>) -> String {
-    let age = max_age.map(|age| format!("; Max-Age={age}")).unwrap_or_default();
-    format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Strict{age}", SESSION_COOKIE)
 }
 
 /// Returns the signed-in caller.
@@ -302,7 +321,8 @@ async fn logout(State(context): State<Arc<HttpContext>>, headers: HeaderMap) -> 
     if let Some(token) = session_token(&headers) {
         context.auth.end_session(token).await;
     }
-    (StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie("", Some(0)))]).into_response()
+    (StatusCode::NO_CONTENT, [(header::SET_COOKIE, Cookie::SESSION.format("", Some(0)))])
+        .into_response()
 }
 
 /// Lists the failed sign-ins to the caller's account, newest first, so that the user can detect

@@ -74,12 +74,26 @@ async fn unauthenticated_clients_reach_only_anonymous_operations() {
             }
         }
     }
-    let anonymous: Vec<&str> = operations()
+    let mut anonymous: Vec<&str> = operations()
         .iter()
         .filter(|one| one.need == Permission::Anonymous)
         .map(|one| one.path)
         .collect();
-    assert_eq!(anonymous, ["/logos/{name}", "/session", "/session/negotiate", "/setup", "/start"]);
+    anonymous.dedup();
+    assert_eq!(
+        anonymous,
+        [
+            "/logos/{name}",
+            "/session",
+            "/session/negotiate",
+            "/session/oidc",
+            "/session/passkey",
+            "/session/second-step/code",
+            "/session/second-step/enrolment",
+            "/setup",
+            "/start"
+        ]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

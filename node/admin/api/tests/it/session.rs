@@ -395,6 +395,7 @@ async fn basic_authentication_creates_no_session() {
         ("no base64", &broken, who, &[], 401),
         ("an application password", &app_password, who, &[], 200),
         ("administering with it", &app_password, users, &[], 403),
+        ("reading metrics with it", &app_password, ("GET", "/metrics"), &[], 200),
         ("changing with it", &app_password, ("DELETE", "/api/v1/session"), &[ours], 403),
         ("one for mail clients", &mail, who, &[], 401),
     ] {
