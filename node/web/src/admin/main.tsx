@@ -10,6 +10,7 @@ import { createRoot } from "react-dom/client";
 
 import { Problem } from "../shared/api/client";
 import { contrast, nonce, themeOf } from "../shared/appearance";
+import { returnFromProvider } from "../shared/start";
 import { loadLanguage } from "./language";
 
 /** A session that ended on the server has ended here too: the shell then asks to sign on. */
@@ -29,6 +30,7 @@ const queries: QueryClient = new QueryClient({
 });
 
 async function begin() {
+  await returnFromProvider();
   await loadLanguage();
   // The pages call `t` at module level, so they are imported after the language has been chosen.
   const { router } = await import("./routes");

@@ -6,6 +6,8 @@ import { AccountPage } from "./pages/account";
 import { SharingPage } from "../shared/account/sharing";
 import { AdminAccessPage } from "./pages/admin-access";
 import { AlertsPage } from "./pages/alerts/alerts";
+import { OidcPage } from "./pages/oidc/oidc";
+import { TwoFactorPage } from "./pages/two-factor";
 import { AliasesPage } from "./pages/aliases";
 import { AppearancePage } from "./pages/appearance/appearance";
 import { ArchiveRulesPage } from "./pages/archive/rules";
@@ -101,6 +103,8 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/services", component: ServicesPage }),
   createRoute({ getParentRoute: () => shell, path: "/support", component: SupportPage }),
   createRoute({ getParentRoute: () => shell, path: "/cluster", component: ClusterPage }),
+  createRoute({ getParentRoute: () => shell, path: "/oidc", component: OidcPage }),
+  createRoute({ getParentRoute: () => shell, path: "/two-factor", component: TwoFactorPage }),
   createRoute({ getParentRoute: () => shell, path: "/alerts", component: AlertsPage }),
   createRoute({ getParentRoute: () => shell, path: "/connections", component: ConnectionsPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),

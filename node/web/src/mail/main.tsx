@@ -9,7 +9,7 @@ import { createRoot } from "react-dom/client";
 import { useActivity } from "../shared/activity";
 import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
 import { chooseLanguage } from "../shared/language";
-import { completeStart, start } from "../shared/start";
+import { completeStart, returnFromProvider, start } from "../shared/start";
 import { removeWorker } from "../shared/worker";
 import { beginMail } from "./inbox/data/live";
 import { signs } from "./jmap/client";
@@ -19,6 +19,7 @@ import { router } from "./routes";
 import { connect } from "./shell/connection";
 
 const SignOn = lazy(() => import("./sign-on"));
+const TwoFactorReminder = lazy(() => import("./more-styles").then(() => import("../shared/account/two-factor-reminder")));
 
 function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
   const { scheme } = usePreferences();
@@ -29,6 +30,7 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
         defaultColorScheme="auto" forceColorScheme={scheme === "auto" ? undefined : scheme}>
         <QueryClientProvider client={queries}>
           {start.session ? <RouterProvider router={router} /> : <Suspense><SignOn /></Suspense>}
+          {start.session?.two_factor_due && <Suspense><TwoFactorReminder /></Suspense>}
         </QueryClientProvider>
       </MantineProvider>
     </DirectionProvider>
@@ -36,6 +38,7 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
 }
 
 async function begin() {
+  await returnFromProvider();
   await completeStart();
   if (start.session) {
     connect();

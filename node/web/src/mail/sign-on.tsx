@@ -7,27 +7,33 @@ import { type ReactNode, useEffect, useState } from "react";
 import { SignOnForm } from "../shared/account/sign-on";
 import { appearance, productName } from "../shared/appearance";
 import { t } from "../shared/language";
+import { oidcOutcome } from "../shared/oidc";
 import { Footer } from "../shared/parts/footer";
 import type { WhoAmI } from "../shared/session";
 import { start } from "../shared/start";
-import { byTicket, mayTryTicket } from "../shared/ticket";
+import { byTicket, mayTryTicket, needsSecondStep } from "../shared/ticket";
 
 /** Asks for name and password. `again`: over the pages, whose sign-on has ended, so that nothing typed is lost; `done` is called afterwards. */
 export default function SignOn({ again, done }: { again?: boolean; done?: () => void }) {
   const tickets = start.tickets ?? false;
-  const [trying, setTrying] = useState(() => tickets && mayTryTicket());
+  const [trying, setTrying] = useState(() => tickets && mayTryTicket() && !oidcOutcome.error);
+  const [refusal, setRefusal] = useState<unknown>();
   // the node writes into the page whose it is
   const signedOn = (who: WhoAmI) => (again && done && who.id === start.session?.id ? done() : location.reload());
   useEffect(() => {
-    if (trying) byTicket().then(signedOn, () => setTrying(false));
+    if (!trying) return;
+    byTicket().then(signedOn, (error: unknown) => {
+      if (needsSecondStep(error)) setRefusal(error);
+      setTrying(false);
+    });
   }, []);
   if (trying) return again ? null : <Center mih="100vh" role="status" aria-label={t("Signing in")}><Loader /></Center>;
-  if (!again) return <First><SignOnForm tickets={tickets} asksWhere done={signedOn} /></First>;
+  if (!again) return <First><SignOnForm tickets={tickets} refusal={refusal} asksWhere done={signedOn} /></First>;
   return (
     <Modal opened centered zIndex={1000} title={t("Sign in again")} onClose={() => undefined} withCloseButton={false} overlayProps={{ blur: 16 }}>
       <Stack>
         <Text size="sm">{t("Your session has expired. Your unsent text has been kept.")}</Text>
-        <SignOnForm tickets={tickets} name={start.session?.mail || start.session?.name} done={signedOn} />
+        <SignOnForm tickets={tickets} refusal={refusal} name={start.session?.mail || start.session?.name} done={signedOn} />
       </Stack>
     </Modal>
   );

@@ -22,6 +22,10 @@ export interface Start {
   preferences: Record<string, unknown> | null;
   /** A sign-on by the desktop's ticket can work here. */
   tickets?: boolean;
+  /** The name of the identity provider, if users can sign in with OpenID Connect. */
+  identity_provider?: string | null;
+  /** The host name at which passkeys work. */
+  passkey_host?: string;
 }
 
 function written(): Partial<Start> {
@@ -39,4 +43,9 @@ export async function completeStart() {
   if (start.session) return;
   const answer = await fetch("/api/v1/start").catch(() => undefined);
   if (answer?.ok) Object.assign(start, await answer.json());
+}
+
+/** Completes a sign-in at the identity provider if the browser has just returned from there. */
+export async function returnFromProvider(): Promise<void> {
+  if (new URLSearchParams(location.search).has("state")) await (await import("./oidc")).finishOidc();
 }

@@ -1,6 +1,6 @@
 // Sign-on by the desktop's ticket. A browser that has none may ask its user for a password of its own accord, so it is tried unasked only
 // until it has failed once; and not after somebody has signed off, who would be back at once.
-import { api } from "./api/client";
+import { api, Problem } from "./api/client";
 
 const FAILED = "posthouse-no-ticket";
 const LEFT = "posthouse-signed-off";
@@ -10,6 +10,9 @@ export const mayTryTicket = () => !localStorage.getItem(FAILED) && !sessionStora
 /** Somebody signs off in this tab. */
 export const stayOff = () => sessionStorage.setItem(LEFT, "1");
 
+/** Returns whether a sign-in was valid but does not satisfy the two-factor policy yet. */
+export const needsSecondStep = (error: unknown): error is Problem => error instanceof Problem && error.code.startsWith("second_step_");
+
 export async function byTicket() {
   try {
     const who = await api("get", "/session/negotiate");
@@ -17,7 +20,7 @@ export async function byTicket() {
     sessionStorage.removeItem(LEFT);
     return who;
   } catch (error) {
-    if (navigator.onLine) localStorage.setItem(FAILED, "1");
+    if (navigator.onLine && !needsSecondStep(error)) localStorage.setItem(FAILED, "1");
     throw error;
   }
 }

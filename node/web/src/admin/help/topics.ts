@@ -38,6 +38,8 @@ const TOPICS: Record<string, string> = {
   "/service-accounts": "guide/administrator-roles#add-a-service-account",
   "/access": "guide/passwords#access-rules",
   "/admin-access": "guide/administrator-roles#restrict-administration-to-networks",
+  "/oidc": "guide/openid-connect",
+  "/two-factor": "guide/two-factor#require-it",
   "/failures": "guide/troubleshooting#sign-in",
   "/causes": "reference/sign-in-errors",
   "/cluster": "guide/high-availability",

@@ -5,6 +5,7 @@ import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useEffect, useRef } from "react";
 
 import { useActivity } from "../../shared/activity";
+import TwoFactorReminder from "../../shared/account/two-factor-reminder";
 import { api, request } from "../../shared/api/client";
 import type { SetupState } from "../../shared/api/setup";
 import { t } from "../../shared/language";
@@ -91,6 +92,7 @@ function Frame() {
         <SettingsHere path={here} />
         <Footer />
       </AppShell.Main>
+      <TwoFactorReminder />
     </AppShell>
   );
 }

@@ -39,6 +39,8 @@ const KEYWORDS: Record<string, string> = {
   "/service-accounts": "service account, API key, API token, impersonation, Dienstkonto, API-Schlüssel, Identitätswechsel",
   "/access": "client access rules, access policy, restrict protocols, Zugriffsregeln",
   "/admin-access": "admin networks, remote administration, IP restriction, management access, Verwaltungszugriff, Fernverwaltung, IP-Beschränkung",
+  "/oidc": "OIDC, OAuth, XOAUTH2, Entra ID, Azure AD, Keycloak, AD FS, authentik, SSO, identity provider, Identitätsanbieter",
+  "/two-factor": "2FA, MFA, TOTP, passkey, WebAuthn, FIDO2, grace period, Zwei-Faktor, Übergangsfrist",
   "/failures": "failed logins, locked out, unlock, blocked IP address, fehlgeschlagene Anmeldungen, gesperrt, entsperren",
   "/causes": "error codes, login errors, Fehlercodes, Anmeldefehler",
   "/cluster": "nodes, high availability, failover, floating address, virtual IP, VIP, replica, quorum, DAG, move mailbox, Knoten, virtuelle IP-Adresse, Hochverfügbarkeit, Replikat, Postfach verschieben",

@@ -14,6 +14,7 @@ import { OWN } from "../parts/sharing/home";
 import { rightsLabel, useSession, type WhoAmI } from "../session";
 import { Failures } from "../parts/failures";
 import { Devices } from "./devices";
+import { OwnPasskeys } from "./passkeys";
 import { ChangePassword } from "./password";
 import { Rooms } from "./rooms";
 import { SecondFactor } from "./second-factor";
@@ -60,6 +61,7 @@ function Credentials({ session }: { session: WhoAmI }) {
       <Stack gap="lg">
         <ChangePassword name={session.name} />
         <Loaded query={credentials}>{(found) => <SecondFactor state={found} />}</Loaded>
+        {credentials.data && <OwnPasskeys session={session} state={credentials.data} />}
       </Stack>
       <Stack gap="lg">
         <Paper withBorder p="md">

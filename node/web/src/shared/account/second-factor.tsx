@@ -57,8 +57,7 @@ function TurnOn({ close }: { close: () => void }) {
   if (confirm.data) {
     return (
       <Editor title={t("Two-factor authentication is on")} opened onClose={close} keep>
-        <ShownOnce label={t("Recovery codes")} value={confirm.data.recovery_codes.join("\n")} file="posthouse-recovery-codes.txt"
-          about={t("If you lose your phone, you can use each code once instead of a verification code. Print the codes or store them in a password manager.")} />
+        <RecoveryCodes codes={confirm.data.recovery_codes} />
         <Text size="sm">{t("Your sessions in other browsers have ended.")}</Text>
       </Editor>
     );
@@ -80,8 +79,15 @@ function TurnOn({ close }: { close: () => void }) {
   );
 }
 
+export function RecoveryCodes({ codes }: { codes: string[] }) {
+  return (
+    <ShownOnce label={t("Recovery codes")} value={codes.join("\n")} file="posthouse-recovery-codes.txt"
+      about={t("If you lose your phone, you can use each code once instead of a verification code. Print the codes or store them in a password manager.")} />
+  );
+}
+
 /** The key for the telephone: to scan, or to type. */
-function Key({ made }: { made: Schemas["NewTotpView"] }) {
+export function Key({ made }: { made: Schemas["NewTotpView"] }) {
   return (
     <Group align="flex-start" wrap="wrap">
       <Paper p="xs" bg="white"><QRCodeSVG value={made.uri} size={192} level="M" title={t("QR code with the key")} /></Paper>

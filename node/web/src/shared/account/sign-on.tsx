@@ -1,17 +1,32 @@
 import { Alert, Button, Checkbox, Divider, PasswordInput, Stack, Text, TextInput } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
-import { type FormEvent, useState } from "react";
+import { type FormEvent, lazy, Suspense, useEffect, useState } from "react";
 
 import { api, Problem } from "../api/client";
-import { t } from "../language";
+import { said, t } from "../language";
+import { oidcOutcome, startOidc } from "../oidc";
 import { fieldError, ProblemAlert } from "../parts/feedback";
 import { NewPasswordFields, noNewPassword } from "../parts/new-password";
+import { canUsePasskeys, signInWithPasskey } from "../passkey";
 import type { WhoAmI } from "../session";
 import { start } from "../start";
-import { byTicket } from "../ticket";
+import { byTicket, needsSecondStep } from "../ticket";
+import { useSignInMethods } from "./sign-in-methods";
+
+const SecondStep = lazy(() => import("./second-step"));
+
+/** Returns the error of a sign-in at the identity provider. It was created before the language was loaded, so it is translated here. */
+function providerError(): Problem | undefined {
+  const { error } = oidcOutcome;
+  return error instanceof Problem ? new Problem(error.status, error.code, said(error.message), said(error.remedy)) : undefined;
+}
 
 /** Name and password with all that may follow, or the computer's ticket. */
-export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boolean; name?: string; asksWhere?: boolean }) {
+export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boolean; name?: string; asksWhere?: boolean; refusal?: unknown }) {
+  const methods = useSignInMethods();
+  // The error of a sign-in without a password, or of one that needs a second step.
+  const [refusal, setRefusal] = useState<unknown>(() => props.refusal ?? providerError());
+  useEffect(() => void delete oidcOutcome.error, []);
   const [name, setName] = useState(props.name ?? "");
   const [isPublic, setPublic] = useState(start.session?.public ?? false);
   const [password, setPassword] = useState("");
@@ -27,6 +42,7 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
       setCode("");
       const problem = error instanceof Problem ? error.code : "";
       // the password was right: what is missing is the code, or a new password
+      if (needsSecondStep(error)) setRefusal(error);
       if (problem === "second_factor") setAsksForCode(true);
       else if (problem === "password_expired") setExpired((error as Problem).remedy);
       else if (problem !== "invalid") {
@@ -36,12 +52,25 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
       }
     },
   });
-  const ticket = useMutation({ mutationFn: byTicket, onSuccess: props.done });
+  const ticket = useMutation({ mutationFn: byTicket, onSuccess: props.done, onError: (error) => needsSecondStep(error) && setRefusal(error) });
+  const where = props.asksWhere || isPublic ? isPublic : undefined;
+  const passkey = useMutation({ mutationFn: () => signInWithPasskey(where), onSuccess: props.done, onError: setRefusal });
+  const provider = useMutation({ mutationFn: () => startOidc(where), onError: setRefusal });
+  const offersPasskey = canUsePasskeys(methods.passkey_host);
+  const reset = () => {
+    form.reset();
+    ticket.reset();
+    setRefusal(undefined);
+  };
   const submit = (event: FormEvent) => {
     event.preventDefault();
     ticket.reset();
+    setRefusal(undefined);
     if (expired === null || (renewed.next !== "" && renewed.next === renewed.again)) form.mutate();
   };
+  if (needsSecondStep(refusal) && refusal.code !== "second_step_passkey") {
+    return <Suspense><SecondStep isEnrolment={refusal.code === "second_step_enrolment"} done={props.done} cancel={reset} /></Suspense>;
+  }
   return (
     <>
       <form onSubmit={submit}>
@@ -63,19 +92,23 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
           {props.asksWhere && (
             <Checkbox label={t("This is a public computer")} description={t("No mail is stored in this browser")} checked={isPublic} onChange={(e) => setPublic(e.currentTarget.checked)} />
           )}
-          {!(form.error instanceof Problem && form.error.code === "password_expired") && <ProblemAlert error={form.error} />}
+          {!(form.error instanceof Problem && form.error.code === "password_expired") && <ProblemAlert error={form.error ?? refusal} />}
           <Button type="submit" loading={form.isPending} fullWidth>{expired === null ? t("Sign in") : t("Change password and sign in")}</Button>
         </Stack>
       </form>
-      {props.tickets && (
-        <>
-          <Divider label={t("or")} />
-          <Button variant="default" loading={ticket.isPending} onClick={() => { form.reset(); ticket.mutate(); }}>
-            {t("Use single sign-on")}
-          </Button>
-        </>
+      {(props.tickets || offersPasskey || methods.identity_provider) && <Divider label={t("or")} />}
+      {methods.identity_provider && (
+        <Button variant="default" loading={provider.isPending} onClick={() => { reset(); provider.mutate(); }}>
+          {t("Sign in with {provider}", { provider: methods.identity_provider })}
+        </Button>
       )}
-      {ticket.error && (
+      {offersPasskey && <Button variant="default" loading={passkey.isPending} onClick={() => { reset(); passkey.mutate(); }}>{t("Use a passkey")}</Button>}
+      {props.tickets && (
+        <Button variant="default" loading={ticket.isPending} onClick={() => { reset(); ticket.mutate(); }}>
+          {t("Use single sign-on")}
+        </Button>
+      )}
+      {ticket.error && !needsSecondStep(ticket.error) && (
         <Text size="sm" c="red" role="alert">
           {t("Your browser did not send a valid Kerberos ticket. It must trust this address for integrated authentication, and the computer must be joined to the domain. Sign in with your name and password instead.")}
         </Text>

@@ -2,6 +2,7 @@ import { PasswordInput, TextInput } from "@mantine/core";
 
 import { Problem } from "../api/client";
 import { t } from "../language";
+import { useSession } from "../session";
 import { fieldError } from "./feedback";
 
 /** What shows that the owner of the account sits in front of the browser. */
@@ -21,6 +22,9 @@ export function wantsCode(error: unknown): boolean {
 export function ProofFields(props: { proof: Proof; set: (proof: Proof) => void; withCode: boolean; error: unknown }) {
   const { proof, set, error } = props;
   const onlyCode = wantsCode(error);
+  // A recent sign-in without a password is sufficient, so the fields appear only if the server rejects the empty password.
+  const isPasswordless = ["passkey", "OpenID Connect"].includes(useSession().data?.mechanism ?? "");
+  if (isPasswordless && proof.password === "" && !fieldError(error, "password")) return null;
   return (
     <>
       <PasswordInput label={t("Your password")} description={t("Confirm your identity to continue")} required withAsterisk={false} value={proof.password}

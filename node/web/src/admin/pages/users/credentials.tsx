@@ -1,12 +1,14 @@
 import { Group, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 
+import { PasskeyList } from "../../../shared/account/passkeys";
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { AppPasswords } from "../../../shared/parts/app-passwords";
 import { Certificates } from "../../../shared/parts/certificates";
 import { Loaded } from "../../../shared/parts/feedback";
 import { RemoveButton } from "../../../shared/parts/remove";
+import { OidcLink } from "./oidc-link";
 
 /** What a user signs on with besides the password, as an administrator sees and ends it. */
 export function Credentials({ user }: { user: Schemas["UserView"] }) {
@@ -27,6 +29,11 @@ export function Credentials({ user }: { user: Schemas["UserView"] }) {
               )}
             </Group>
           </Stack>
+          <Stack gap="xs">
+            <Title order={2} size="h5">{t("Passkeys")}</Title>
+            <PasskeyList passkeys={found.passkeys ?? []} remove={(credential) => api("delete", "/users/{id}/passkeys/{credential}", { at: { ...at, credential } })} />
+          </Stack>
+          <OidcLink user={user} subject={found.oidc_subject} />
           <Stack gap="xs">
             <Title order={2} size="h5">{t("App passwords")}</Title>
             <AppPasswords passwords={found.app_passwords} login={user.mail || user.name}

@@ -1,0 +1,47 @@
+// The WebAuthn ceremonies. The API transfers binary values in Base64url.
+
+import { api, Problem, type Schemas } from "./api/client";
+import { t } from "./language";
+import type { Proof } from "./parts/proof";
+
+const decode = (text: string): Uint8Array<ArrayBuffer> => Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (char) => char.charCodeAt(0));
+
+const encode = (bytes: ArrayBuffer | null): string =>
+  btoa(String.fromCharCode(...new Uint8Array(bytes ?? new ArrayBuffer(0)))).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+
+/** Returns whether this browser can use passkeys that were made for `host`. */
+export const canUsePasskeys = (host: string | undefined): boolean => "PublicKeyCredential" in globalThis && location.hostname === host;
+
+async function perform(ceremony: Promise<Credential | null>): Promise<PublicKeyCredential> {
+  const credential = await ceremony.catch(() => null);
+  if (credential instanceof PublicKeyCredential) return credential;
+  throw new Problem(0, "cancelled", t("The browser did not provide a passkey."), t("Try again. Passkeys need a server certificate that the browser trusts, and a device can hold only one for your account."));
+}
+
+function common(credential: PublicKeyCredential, authenticatorData: ArrayBuffer): Schemas["AuthenticatorInput"] {
+  return { credential_id: encode(credential.rawId), client_data: encode(credential.response.clientDataJSON), authenticator_data: encode(authenticatorData) };
+}
+
+export async function signInWithPasskey(isPublic: boolean | undefined): Promise<Schemas["WhoAmI"]> {
+  const { challenge, host } = await api("post", "/session/passkey");
+  const credential = await perform(navigator.credentials.get({ publicKey: { challenge: decode(challenge), rpId: host, userVerification: "required" } }));
+  const { authenticatorData, userHandle, signature } = credential.response as AuthenticatorAssertionResponse;
+  return api("put", "/session/passkey", { body: { response: common(credential, authenticatorData), user_handle: encode(userHandle), signature: encode(signature), public: isPublic } });
+}
+
+export async function registerPasskey(name: string, user: Schemas["WhoAmI"], proof: Proof): Promise<void> {
+  const options = await api("post", "/session/passkeys/challenge", { body: proof });
+  const credential = await perform(navigator.credentials.create({
+    publicKey: {
+      challenge: decode(options.challenge),
+      rp: { id: options.host, name: options.host },
+      user: { id: decode(options.user_handle), name: user.mail || user.name, displayName: user.display_name || user.name },
+      pubKeyCredParams: options.algorithms.map((alg) => ({ type: "public-key", alg })),
+      excludeCredentials: options.existing.map((id) => ({ type: "public-key", id: decode(id) })),
+      authenticatorSelection: { residentKey: "required", userVerification: "required" },
+    },
+  }));
+  const created = credential.response as AuthenticatorAttestationResponse;
+  const response = common(credential, created.getAuthenticatorData());
+  await api("post", "/session/passkeys", { body: { name, response, algorithm: created.getPublicKeyAlgorithm(), public_key: encode(created.getPublicKey()) } });
+}
