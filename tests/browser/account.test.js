@@ -1,9 +1,9 @@
 // A user's own page, against a node that runs: application passwords, the second factor, the own password, signing off everywhere;
 // then what an administrator sees and ends of them. Needs the user anna with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { createHmac } from "node:crypto";
 import { after, before, test } from "node:test";
 
+import { codeOf } from "./authenticator.js";
 import { assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
@@ -14,17 +14,6 @@ const NEXT_PASSWORD = "an even better one 8";
 let browser;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
-
-/** The code of an authenticator for a key in base32 (RFC 6238). */
-function codeOf(key) {
-  const bits = [...key.replace(/\s/g, "")].map((letter) => "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".indexOf(letter).toString(2).padStart(5, "0")).join("");
-  const secret = Buffer.from(bits.match(/.{8}/g).map((byte) => parseInt(byte, 2)));
-  const counter = Buffer.alloc(8);
-  counter.writeBigUInt64BE(BigInt(Math.floor(Date.now() / 30_000)));
-  const hash = createHmac("sha1", secret).update(counter).digest();
-  const number = hash.readUInt32BE(hash[19] & 15) & 0x7fffffff;
-  return String(number % 1_000_000).padStart(6, "0");
-}
 
 async function account(name, viewport = DESK, password = PASSWORD) {
   const tab = await open(browser, URL, viewport);

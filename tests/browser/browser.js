@@ -132,8 +132,8 @@ const AREAS = {
   "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Spam and antivirus", "Outbound mail", "Limits", "Retention", "Statistics"],
   "Archive": ["Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],
-  "Authentication": ["Directories", "Active Directory join", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Admin access", "Failed sign-ins"],
-  "System": ["Cluster", "Connections", "Services", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Log", "Audit log", "Support bundle", "All settings"],
+  "Authentication": ["Directories", "Active Directory join", "Kerberos", "OpenID Connect", "Passwords", "Two-factor policy", "Client certificates", "Service accounts", "Access rules", "Admin access", "Failed sign-ins"],
+  "System": ["Cluster", "Alerts", "Connections", "Services", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Log", "Audit log", "Support bundle", "All settings"],
 };
 
 /** Opens a page of the administration as people do: by the menu and a tab. */

@@ -156,6 +156,34 @@ fn user_manages_own_account_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn users_sign_in_with_openid_connect_passkeys_and_a_required_second_factor() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let url = format!("https://mail.example.test:{}", node.port("https").port());
+    node.json(["setting", "set", "http.public_url", &url])?;
+    let mut command = scenarios("sign-in.test.js");
+    command.env("POSTHOUSE_URL", url).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_PORTS", json!(node.ports).to_string());
+    run(&mut command, "the ways of signing in")?;
+    ensure!(!node.log().contains("canary"), "the log contains the client secret");
+    Ok(())
+}
+
+#[test]
+fn console_configures_the_floating_address_and_alerts() -> Result<()> {
+    install()?;
+    let fixture = crate::floating_lease::Fixture::start(3)?;
+    fixture.cluster.wait_until_healthy()?;
+    let node = fixture.cluster.node(1);
+    let mut command = scenarios("failover.test.js");
+    command.env("POSTHOUSE_URL", address(node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "the floating address and alerts")?;
+    let status = node.json(["status"])?["problems"].to_string();
+    ensure!(!status.contains("has no client host name"), "{status}");
+    Ok(())
+}
+
+#[test]
 fn web_ui_imports_lists_and_exports_mailboxes() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

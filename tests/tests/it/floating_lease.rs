@@ -73,14 +73,14 @@ fn serve(mut stream: &UnixStream, subnet: &Mutex<Subnet>) -> Result<()> {
     Ok(stream.write_all(format!("{response}\n").as_bytes())?)
 }
 
-struct Fixture {
-    cluster: TestCluster,
+pub(crate) struct Fixture {
+    pub(crate) cluster: TestCluster,
     subnet: Arc<Mutex<Subnet>>,
     scratch: TempDir,
 }
 
 impl Fixture {
-    fn start(nodes: usize) -> Result<Self> {
+    pub(crate) fn start(nodes: usize) -> Result<Self> {
         let (scratch, subnet) = (TempDir::new()?, Arc::<Mutex<Subnet>>::default());
         let socket = scratch.path().join("address.sock");
         let (listener, shared) = (UnixListener::bind(&socket)?, subnet.clone());

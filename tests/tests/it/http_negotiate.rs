@@ -138,7 +138,22 @@ impl KerberosChecks<'_> {
         self.check_cross_origin_requests().await?;
         self.check_webmail_is_excluded().await?;
         self.check_when_connections_stay_authenticated().await?;
+        self.check_two_factor_policy().await?;
         self.check_revocation().await
+    }
+
+    /// Checks that a ticket alone gives no access while two factors are required.
+    async fn check_two_factor_policy(&self) -> Result<()> {
+        let (node, ccache) = (self.node, self.ccache);
+        let curl = Curl { node, ccache, options: &["--negotiate", "-u", ":"] };
+        let require = ["auth", "two-factor", "require", "--everyone", "--grace-days", "0"];
+        for (extra, status) in [(None, 401), (Some("--allow-kerberos"), 200)] {
+            node.json(require.into_iter().chain(extra))?;
+            curl.send("/jmap/session", &[], status).await?;
+            let refusal = curl.send("/api/v1/session/negotiate", &[], 401).await?;
+            ensure!(refusal.contains("second_step_enrolment"), "{refusal}");
+        }
+        node.json(["auth", "two-factor", "off"]).map(drop)
     }
 
     fn connect(&self) -> Result<Connection> {
