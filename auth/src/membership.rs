@@ -103,7 +103,7 @@ impl Membership {
     }
 
     fn source(&self, id: SourceId) -> Option<Arc<SourceSpec>> {
-        self.directory.sources().into_iter().find(|spec| spec.id == id)
+        self.directory.ldap_sources().into_iter().find(|spec| spec.id == id)
     }
 
     fn now(&self) -> posthouse_cluster::Timestamp {

@@ -187,6 +187,11 @@ pub enum Change {
     /// Trains the Bayes filter with at most [`TrainingSample::MAX`] messages that users have
     /// classified.
     Train(Vec<TrainingSample>),
+
+    // Level 16.
+    /// A precondition that fails the enclosing [`Change::All`] unless the source exists and has
+    /// this [`SourceSpec::watermark`].
+    IfWatermark { source: SourceId, watermark: Option<Vec<u8>> },
 }
 
 impl Change {
@@ -251,6 +256,7 @@ impl Change {
             Self::PutSource(source) => match source.kind {
                 SourceKind::ActiveDirectory => 1,
                 SourceKind::OpenDirectory | SourceKind::Ldap => 4,
+                SourceKind::Scim => 16,
             },
             Self::Set(setting) => settings::required_level(setting),
             Self::PutAccount(account) => required_level(account),
@@ -260,6 +266,7 @@ impl Change {
             Self::PurgeExpired(_) => 6,
             Self::SetPublished { .. } => 8,
             Self::Train(_) => 9,
+            Self::IfWatermark { .. } => 16,
         }
     }
 }

@@ -675,6 +675,11 @@ impl Directory {
         self.read(|index| index.configuration.sources.clone())
     }
 
+    /// Returns the sources that are read over LDAP, which excludes SCIM sources.
+    pub fn ldap_sources(&self) -> Vec<Arc<SourceSpec>> {
+        self.sources().into_iter().filter(|source| source.kind.uses_ldap()).collect()
+    }
+
     /// Returns all nodes, including removed ones.
     pub fn nodes(&self) -> Vec<NodeInfo> {
         self.read(|index| index.configuration.nodes.clone())

@@ -267,6 +267,7 @@ impl CommandContext<'_> {
             }
             Change::PutDocument { space, key, value } => self.put_document(space, key, value),
             Change::IfUnchanged { account, changed } => self.check_unchanged(account, changed),
+            Change::IfWatermark { source, watermark } => self.check_watermark(source, watermark),
             Change::EditMembers { group, add, remove } => self.edit_members(group, &add, &remove),
             Change::SetPublished { account, published } => self.set_published(account, published),
             Change::PurgeExpired(before) => self.purge_expired(before, PURGE_BATCH_SIZE),
@@ -374,6 +375,7 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::SetPublished { .. }
         | Change::Train(_)
         | Change::IfUnchanged { .. }
+        | Change::IfWatermark { .. }
         | Change::Audit(_)
         | Change::PutNode(_)
         | Change::PutStore(_)

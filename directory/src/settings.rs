@@ -28,6 +28,16 @@ pub enum SourceKind {
     OpenDirectory,
     /// Any other LDAP directory. Requires level 4.
     Ldap,
+    /// An identity provider, such as Entra ID, that sends its accounts with SCIM. Posthouse never
+    /// connects to it, so the connection fields of its [`SourceSpec`] are unused. Requires level 16.
+    Scim,
+}
+
+impl SourceKind {
+    /// Returns whether Posthouse reads the source, and verifies its users' passwords, over LDAP.
+    pub fn uses_ldap(self) -> bool {
+        self != Self::Scim
+    }
 }
 
 /// The TLS mode of the connection to a source. Cleartext connections are not supported.
@@ -71,7 +81,8 @@ pub struct SourceSpec {
     pub removal_threshold_percent: u8,
     /// Whether the source is synchronised.
     pub enabled: bool,
-    /// The opaque watermark of the last complete sync.
+    /// The opaque watermark of the last complete sync. For a SCIM source, it is a revision that
+    /// every write replaces.
     pub watermark: Option<Vec<u8>>,
     /// The last error, or empty if the source is healthy.
     pub problem: String,

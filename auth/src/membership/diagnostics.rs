@@ -37,10 +37,14 @@ impl Membership {
         all.extend(self.ntlm_finding().await);
         let sources = self.directory.sources();
         for spec in sources.iter().filter(|spec| spec.enabled) {
-            let mut findings = Findings::new(&spec.directory_domain);
-            self.check_sync(spec, &mut findings);
+            let uses_ldap = spec.kind.uses_ldap();
+            let mut findings =
+                Findings::new(if uses_ldap { &spec.directory_domain } else { &spec.name });
+            if uses_ldap {
+                self.check_sync(spec, &mut findings);
+            }
             self.check_conflicts(spec, &mut findings);
-            if self.machine_account(spec.id).is_none() {
+            if uses_ldap && self.machine_account(spec.id).is_none() {
                 self.check_keys(spec, &mut findings).await;
             }
             if spec.kind == SourceKind::ActiveDirectory
@@ -98,8 +102,12 @@ impl Membership {
         let entries = self.auth.keytab().len();
         let (verdict, detail, remedy) = if entries > 0 {
             (CheckStatus::Ok, format!("{entries} keys are in use on this node"), "")
-        } else if self.directory.sources().is_empty() {
-            (CheckStatus::Ok, "no directory is connected, so Kerberos is not in use".to_owned(), "")
+        } else if self.directory.ldap_sources().is_empty() {
+            (
+                CheckStatus::Ok,
+                "no LDAP directory is connected, so Kerberos is not in use".to_owned(),
+                "",
+            )
         } else {
             let remedy =
                 "Join the Active Directory domain, or upload a keytab: posthouse auth put-keytab.";

@@ -330,9 +330,7 @@ impl EffectiveOptions {
 pub fn format_key(kind: SourceKind, key: &[u8]) -> String {
     match (<[u8; 16]>::try_from(key), kind) {
         (Ok(bytes), SourceKind::ActiveDirectory) => Uuid::from_bytes_le(bytes).to_string(),
-        (Ok(bytes), SourceKind::OpenDirectory | SourceKind::Ldap) => {
-            Uuid::from_bytes(bytes).to_string()
-        }
+        (Ok(bytes), _) => Uuid::from_bytes(bytes).to_string(),
         (Err(_), _) => match std::str::from_utf8(key) {
             Ok(text) => text.to_owned(),
             Err(_) => key.iter().map(|byte| format!("{byte:02x}")).collect(),
@@ -352,7 +350,7 @@ pub fn parse_key(kind: SourceKind, text: &str) -> Vec<u8> {
     let text = text.trim();
     match (Uuid::try_parse(text), kind) {
         (Ok(uuid), SourceKind::ActiveDirectory) => uuid.to_bytes_le().to_vec(),
-        (Ok(uuid), SourceKind::OpenDirectory | SourceKind::Ldap) => uuid.as_bytes().to_vec(),
+        (Ok(uuid), _) => uuid.as_bytes().to_vec(),
         (Err(_), _) => text.to_lowercase().into_bytes(),
     }
 }

@@ -101,9 +101,7 @@ impl SourceReader {
             SourceKind::ActiveDirectory => Self::ActiveDirectory(Box::new(
                 ad::AdReader::open(connection, spec, options).await?,
             )),
-            SourceKind::OpenDirectory | SourceKind::Ldap => {
-                Self::Ldap(Box::new(ldap::LdapReader::open(connection, spec, options).await?))
-            }
+            _ => Self::Ldap(Box::new(ldap::LdapReader::open(connection, spec, options).await?)),
         })
     }
 

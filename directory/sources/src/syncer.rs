@@ -228,7 +228,7 @@ async fn run_scheduler(inner: std::sync::Weak<SyncerInner>) {
         if !inner.is_leader() {
             inner.reset_listings();
         } else {
-            for spec in inner.directory.sources() {
+            for spec in inner.directory.ldap_sources() {
                 if spec.enabled {
                     notify::start(&inner, &spec);
                     start_if_due(&inner, spec);
@@ -264,7 +264,7 @@ impl SyncerInner {
     }
 
     fn spec(&self, source: SourceId) -> Option<Arc<SourceSpec>> {
-        self.directory.sources().into_iter().find(|spec| spec.id == source)
+        self.directory.ldap_sources().into_iter().find(|spec| spec.id == source)
     }
 
     /// Returns the stored mapping document of a source.

@@ -142,6 +142,10 @@ document_spaces! {
     OidcProvider: "oidc provider", "identity provider", 16, Nothing;
     /// The identity provider's user who may sign in to an account. Key: account.
     OidcLink: "oidc link", "link to the identity provider", 16, Account;
+    /// The hash of a SCIM source's bearer token. Key: source.
+    ScimToken: "scim token", "SCIM token", 16, Source;
+    /// The attributes of a user or group as its SCIM client sent them. Key: account.
+    ScimResource: "scim resource", "SCIM resource", 16, Account;
 }
 
 impl DocumentSpace {

@@ -83,6 +83,18 @@ impl CommandContext<'_> {
         Ok(())
     }
 
+    /// Applies [`crate::Change::IfWatermark`].
+    pub(super) fn check_watermark(
+        &self,
+        id: SourceId,
+        watermark: Option<Vec<u8>>,
+    ) -> CommandResult<()> {
+        match rows::source(self.db, id)? {
+            Some(source) if source.watermark == watermark => Ok(()),
+            _ => Err(ChangeRefusedError::ConcurrentModification.into()),
+        }
+    }
+
     /// Applies [`crate::Change::SourceProgress`].
     pub(super) fn source_progress(
         &mut self,

@@ -53,11 +53,12 @@ pub(crate) fn change_method(
     let by_ldap = match source.kind {
         SourceKind::ActiveDirectory => ChangeMethod::UnicodePwd,
         SourceKind::OpenDirectory | SourceKind::Ldap => ChangeMethod::Modify,
+        SourceKind::Scim => return None,
     };
     let has_kdc = match source.kind {
         SourceKind::ActiveDirectory => directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS),
         SourceKind::OpenDirectory => true,
-        SourceKind::Ldap => false,
+        SourceKind::Ldap | SourceKind::Scim => false,
     };
     let has_principal = primary_principal(account).is_some();
     match wanted {

@@ -54,6 +54,7 @@ impl UserEntry {
                 let options = EffectiveOptions::new(kind, options);
                 options.attributes(Field::Key).into_iter().map(str::to_owned).collect()
             }
+            SourceKind::Scim => return None,
         };
         // `name@REALM` is avoided because it could be another user's userPrincipalName, which takes
         // precedence (MS-ADTS §5.1.1.1.1).
@@ -63,7 +64,7 @@ impl UserEntry {
                     !domain.is_empty() && !name.is_empty() && !name.contains('\\')
                 })
             }),
-            SourceKind::OpenDirectory | SourceKind::Ldap => None,
+            SourceKind::OpenDirectory | SourceKind::Ldap | SourceKind::Scim => None,
         };
         let name = plain.unwrap_or(dn).clone();
         let (dn, key) = (dn.clone(), key.clone());

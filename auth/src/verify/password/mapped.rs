@@ -26,6 +26,10 @@ pub(crate) async fn verify(
     let source = account_source(&directories.ctx, account).ok_or_else(|| {
         VerifyError::misconfigured("the account's directory connection was removed")
     })?;
+    // The users of a SCIM source have no password, so every password is wrong.
+    if !source.kind.uses_ldap() {
+        return Err(VerifyError::Rejected(AuthError::WrongPassword));
+    }
     // A generic LDAP directory need not have a Kerberos realm, so its passwords are always verified
     // by a bind.
     let has_realm = source.kind != SourceKind::Ldap;

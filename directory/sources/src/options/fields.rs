@@ -90,6 +90,7 @@ impl FieldRow {
             SourceKind::ActiveDirectory => self.active_directory,
             SourceKind::OpenDirectory => self.open_directory,
             SourceKind::Ldap => self.ldap,
+            SourceKind::Scim => &[],
         }
     }
 
@@ -99,6 +100,7 @@ impl FieldRow {
         match kind {
             SourceKind::ActiveDirectory => !self.active_directory.is_empty(),
             SourceKind::OpenDirectory | SourceKind::Ldap => true,
+            SourceKind::Scim => false,
         }
     }
 }
@@ -117,7 +119,7 @@ impl ClassRow {
     /// Returns the default filter for a kind of directory, or an empty string if it has none.
     pub const fn default_filter(&self, kind: SourceKind) -> &'static str {
         match kind {
-            SourceKind::ActiveDirectory => "",
+            SourceKind::ActiveDirectory | SourceKind::Scim => "",
             SourceKind::OpenDirectory => self.open_directory,
             SourceKind::Ldap => self.ldap,
         }

@@ -140,7 +140,7 @@ impl KdcProxy {
     /// Returns the enabled directory source that has this Kerberos realm. If no realm is given,
     /// returns the enabled source if there is exactly one.
     fn source(&self, realm: Option<&str>) -> Option<Arc<SourceSpec>> {
-        let sources = self.directory.sources();
+        let sources = self.directory.ldap_sources();
         let mut enabled = sources.iter().filter(|source| source.enabled);
         match realm {
             Some(realm) => {
