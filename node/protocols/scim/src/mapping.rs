@@ -1,0 +1,126 @@
+//! Converts the attributes of a resource to a mapped account.
+
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, GroupInfo, Person, User, name,
+};
+use serde_json::Value;
+
+use crate::{
+    error::{Result, ScimError},
+    schema::{ENTERPRISE_USER, MAIL_GROUP, ResourceType},
+    tenant::Tenant,
+};
+
+/// Returns a string attribute, or an empty string if it is unassigned.
+pub(crate) fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().trim().to_owned()
+}
+
+fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+/// Returns the first value of a multi-valued attribute that has this type.
+fn of_type<'a>(list: &'a Value, wanted: &str) -> &'a Value {
+    let found = items(list).find(|item| text(&item["type"]).eq_ignore_ascii_case(wanted));
+    found.unwrap_or(&Value::Null)
+}
+
+impl Tenant<'_> {
+    /// Returns the account for a resource. The directory preserves what administrators have set,
+    /// such as rights and quotas, and reports names that are invalid or taken as conflicts.
+    pub(crate) fn to_account(
+        &self,
+        kind: ResourceType,
+        id: AccountId,
+        attributes: &Value,
+    ) -> Result<Account> {
+        let now = self.directory.environment().clock.now();
+        let display_name = text(&attributes["displayName"]);
+        let key = id.0.as_bytes().to_vec();
+        let group = Account {
+            id,
+            domain: self.source.domain,
+            name: display_name.replace(['@', '~', '\\', '"'], ""),
+            display_name,
+            addresses: self.hosted_address(&attributes[MAIL_GROUP]["mail"]).into_iter().collect(),
+            origin: AccountOrigin::Mapped { source: self.source.id, key, dn: String::new() },
+            state: AccountState::Enabled,
+            published: true,
+            description: String::new(),
+            kind: AccountKind::Group(GroupInfo {
+                members: self.member_ids(&attributes["members"])?,
+                ..GroupInfo::default()
+            }),
+            created: now,
+            changed: now,
+        };
+        Ok(if kind == ResourceType::User { self.to_user(attributes, group) } else { group })
+    }
+
+    fn to_user(&self, attributes: &Value, common: Account) -> Account {
+        let login = name::fold(&text(&attributes["userName"]));
+        let (local, host) = login.rsplit_once('@').unwrap_or((&login, ""));
+        let mut emails: Vec<_> = items(&attributes["emails"]).collect();
+        emails.sort_by_key(|email| (email["primary"] != true, email["type"] != "work"));
+        // The user name is also an address, because a login is resolved by address first.
+        let listed =
+            emails.into_iter().map(|email| &email["value"]).chain([&attributes["userName"]]);
+        let addresses: Vec<_> = listed.filter_map(|value| self.hosted_address(value)).collect();
+        let from_address = || addresses.iter().find_map(|one| name::local(one.split_once('@')?.0));
+        Account {
+            domain: self.directory.domain_by_name(host).map_or(common.domain, |domain| domain.id),
+            name: name::local(local).or_else(from_address).unwrap_or_else(|| local.to_owned()),
+            addresses,
+            state: match attributes["active"] == false {
+                true => AccountState::Disabled(AccountState::DISABLED_IN_SOURCE.to_owned()),
+                false => AccountState::Enabled,
+            },
+            kind: AccountKind::User(User {
+                person: person(attributes),
+                login_names: vec![login],
+                ..User::default()
+            }),
+            ..common
+        }
+    }
+
+    /// Returns an address with the main name of its domain, or `None` if the domain is not hosted.
+    fn hosted_address(&self, value: &Value) -> Option<String> {
+        let (local, host) = name::split(value.as_str()?)?;
+        Some(format!("{local}@{}", self.directory.domain_by_name(&host)?.name))
+    }
+
+    fn member_ids(&self, members: &Value) -> Result<Vec<AccountId>> {
+        let resolve = |member: &Value| {
+            let value = text(&member["value"]);
+            let id = value.parse().ok().map(AccountId).filter(|id| self.contains(*id));
+            id.ok_or_else(|| {
+                ScimError::invalid_value(format!("The member {value:?} does not exist."))
+            })
+        };
+        items(members).map(resolve).collect()
+    }
+}
+
+fn person(attributes: &Value) -> Person {
+    let phone = |wanted| text(&of_type(&attributes["phoneNumbers"], wanted)["value"]);
+    let address = of_type(&attributes["addresses"], "work");
+    let parts = ["streetAddress", "postalCode", "locality", "region", "country"];
+    let lines = parts.into_iter().map(|part| text(&address[part])).filter(|line| !line.is_empty());
+    Person {
+        given_name: text(&attributes["name"]["givenName"]),
+        surname: text(&attributes["name"]["familyName"]),
+        title: text(&attributes["title"]),
+        department: text(&attributes[ENTERPRISE_USER]["department"]),
+        company: text(&attributes[ENTERPRISE_USER]["organization"]),
+        // The default mapping of Entra ID sends the office in this attribute.
+        office: text(&address["formatted"]),
+        phone: phone("work"),
+        mobile: phone("mobile"),
+        fax: phone("fax"),
+        home_phone: phone("home"),
+        postal_address: lines.collect::<Vec<_>>().join(", "),
+        photo: None,
+    }
+}

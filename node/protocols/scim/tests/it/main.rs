@@ -1,0 +1,8 @@
+//! Tests the SCIM service on a real directory, with requests in the forms that Entra ID sends.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod groups;
+mod isolation;
+mod protocol;
+mod support;
+mod users;
