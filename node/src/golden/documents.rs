@@ -50,6 +50,8 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<auth::stored::Totp>("/totp"),
         ],
         DocumentSpace::SourceOptions => vec![json::<posthouse_sources::SourceOptions>("")],
+        DocumentSpace::ScimToken => vec![json::<posthouse_scim::TokenHash>("")],
+        DocumentSpace::ScimResource => vec![json::<posthouse_scim::StoredResource>("")],
         DocumentSpace::LeaverPolicy => vec![json::<directory::LeaverPolicy>("")],
         DocumentSpace::Template => vec![json::<posthouse_api::stored::Template>("")],
         DocumentSpace::MachineAccount => vec![json::<posthouse_sources::join::Machine>("")],

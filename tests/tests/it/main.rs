@@ -59,6 +59,7 @@ mod remote_storage;
 mod renamed_branch;
 mod retention;
 mod scheduling_model;
+mod scim;
 mod sites;
 mod smtp_clients;
 mod tickets;

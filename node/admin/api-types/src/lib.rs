@@ -151,8 +151,9 @@ pub use sign_in::{
     TwoFactorDeadline, TwoFactorPolicyInput, TwoFactorPolicyView,
 };
 pub use sources::{
-    KindName, SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview,
-    SourcePreviewEntry, SourceReport, SourceView, SyncConflictView, TlsName,
+    KindName, ScimCredentials, ScimSourceInput, SourceEntryPreview, SourceFieldPreview,
+    SourceFinding, SourcePreview, SourcePreviewEntry, SourceReport, SourceView, SyncConflictView,
+    TlsName,
 };
 pub use status::{ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem};
 pub use templates::{Template, TemplateView};

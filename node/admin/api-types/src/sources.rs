@@ -126,6 +126,8 @@ pub enum KindName {
     OpenDirectory,
     /// Any other LDAP directory.
     Ldap,
+    /// An identity provider, such as Entra ID, that sends its accounts with SCIM.
+    Scim,
 }
 
 impl From<KindName> for SourceKind {
@@ -134,6 +136,7 @@ impl From<KindName> for SourceKind {
             KindName::ActiveDirectory => Self::ActiveDirectory,
             KindName::OpenDirectory => Self::OpenDirectory,
             KindName::Ldap => Self::Ldap,
+            KindName::Scim => Self::Scim,
         }
     }
 }
@@ -144,6 +147,7 @@ impl From<SourceKind> for KindName {
             SourceKind::ActiveDirectory => Self::ActiveDirectory,
             SourceKind::OpenDirectory => Self::OpenDirectory,
             SourceKind::Ldap => Self::Ldap,
+            SourceKind::Scim => Self::Scim,
         }
     }
 }
@@ -181,7 +185,7 @@ pub struct SourceView {
     pub removal_threshold_percent: u8,
     /// Whether the source is synchronised.
     pub enabled: bool,
-    /// Whether at least one full sync has completed.
+    /// Whether at least one full sync has completed, or a SCIM client has sent an account.
     pub read: bool,
     /// The change tracking method: `dirsync`, `usn_changed` or `modify_timestamp`. It is empty if
     /// every sync is a full sync.
@@ -193,6 +197,31 @@ pub struct SourceView {
     /// The current name and address conflicts of the source's accounts.
     #[serde(default)]
     pub conflicts: Vec<SyncConflictView>,
+    /// The URL to enter in the SCIM client. Only a SCIM source has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tenant_url: Option<String>,
+}
+
+/// A SCIM source to create.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScimSourceInput {
+    /// Name for administrators.
+    pub name: String,
+    /// The mail domain of groups, and of users whose user name is not in a hosted domain. The
+    /// default is the primary domain.
+    #[serde(default)]
+    pub domain: Option<Uuid>,
+}
+
+/// The settings for a SCIM client. The token is returned only once.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScimCredentials {
+    /// The source ID.
+    pub id: Uuid,
+    /// The URL to enter in the SCIM client.
+    pub tenant_url: String,
+    /// The bearer token.
+    pub token: String,
 }
 
 /// A name or address that the directory lists for an account, but that the account does not have.

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_api_types::{ChooseInput, EntryInput, MappingView, ModeName, SourceView};
+use posthouse_api_types::{
+    ChooseInput, EntryInput, MappingView, ModeName, ScimCredentials, ScimSourceInput, SourceView,
+};
 use posthouse_datadir::client::ApiError;
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -19,7 +21,7 @@ use super::{
 
 const SOURCES: &[TableColumn<SourceView>] = &[
     ("NAME", |source| json!(source.name)),
-    ("DIRECTORY", |source| json!(source.directory_domain)),
+    ("DIRECTORY", |source| json!(source.tenant_url.as_ref().unwrap_or(&source.directory_domain))),
     ("ENABLED", |source| json!(source.enabled)),
     ("SYNCHRONISED", |source| json!(source.read)),
     ("CHANGE TRACKING", |source| json!(source.follows)),
@@ -46,6 +48,25 @@ Example file:
         /// Show what would be synchronised without adding the connection.
         #[arg(long)]
         dry_run: bool,
+    },
+    /// Add a connection through which Entra ID or another SCIM client provisions accounts, and show
+    /// its tenant URL and token.
+    #[command(after_help = "\
+Examples:
+  posthouse source add-scim entra
+  posthouse source add-scim entra --domain example.org --json")]
+    AddScim {
+        /// Name of the directory connection.
+        name: String,
+        /// The mail domain of groups, and of users whose user name is not in a hosted domain.
+        /// Defaults to the primary domain.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+    /// Replace the token of a SCIM connection. The previous token stops working immediately.
+    RegenerateToken {
+        /// Name of the directory connection.
+        name: String,
     },
     /// Change the fields or the bind password of a connection. If a change would send the password
     /// to a different server, the password must be entered again.
@@ -139,6 +160,15 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
                 &created,
             )
         }
+        SourceCommand::AddScim { name, domain } => {
+            let domain = session.optional_uuid("domains", domain.as_deref()).await?;
+            issue_scim_token(session, "sources/scim", &json!(ScimSourceInput { name, domain }))
+                .await
+        }
+        SourceCommand::RegenerateToken { name } => {
+            let id = source_id(session, &name).await?;
+            issue_scim_token(session, &format!("sources/{id}/token"), &json!({})).await
+        }
         SourceCommand::Set(change) => set_source(session, &change).await,
         SourceCommand::Sync { name } => {
             let id = source_id(session, &name).await?;
@@ -179,6 +209,13 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
             )
         }
     }
+}
+
+async fn issue_scim_token(session: &CliSession, path: &str, body: &Value) -> Result<()> {
+    let issued = session.post_as::<ScimCredentials>(path, body).await?;
+    let [url, token] = [&issued.tenant_url, &issued.token].map(|text| sanitized(text));
+    let text = format!("Tenant URL:   {url}\nSecret token: {token}\nThe token is shown only once.");
+    session.print_success(&text, &issued.json)
 }
 
 async fn list_sources(session: &CliSession) -> Result<()> {

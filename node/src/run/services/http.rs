@@ -1,4 +1,4 @@
-//! Assembles the router of the HTTPS and admin ports: the admin API, the web UI, JMAP and DAV.
+//! Assembles the router of the HTTPS and admin ports: the admin API, the web UI, JMAP, DAV and SCIM.
 
 use std::sync::Arc;
 
@@ -8,9 +8,11 @@ use posthouse_api_types::LocalToken;
 use posthouse_auth::ServerTls;
 use posthouse_calendar::{CalendarService, CalendarServiceState};
 use posthouse_dav::{DavContext, DavState};
+use posthouse_http::Peer;
 use posthouse_jmap::{JmapContext, JmapSharedState};
 use posthouse_mta::{HttpClient, Mta};
 use posthouse_provisioning::NodeState;
+use posthouse_scim::ScimContext;
 
 use super::{
     NodeResources,
@@ -40,9 +42,19 @@ pub(super) fn router(
         shared: JmapSharedState::default(),
         image_client: Arc::new(RemoteImageFetcher(HttpClient::new(components.resolver.clone()))),
     };
-    let router = posthouse_api::router(api.clone(), &WEB_UI);
+    let router = posthouse_api::router(api.clone(), &WEB_UI).merge(scim_router(api.clone()));
     let router = posthouse_api::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), api);
     posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), auth, directory)
+}
+
+fn scim_router(api: Arc<HttpContext>) -> axum::Router {
+    let router = posthouse_scim::router(ScimContext {
+        directory: api.directory.clone(),
+        public_url: Box::new(move || api.public_url()),
+        client_address: |request| request.extensions.get::<Peer>().map(Peer::address),
+    });
+    let router = posthouse_http::with_request_limits(router, posthouse_scim::MAX_BODY);
+    posthouse_http::with_response_layers(router)
 }
 
 /// Builds the router of port 80: client autoconfiguration, and a redirect to HTTPS.

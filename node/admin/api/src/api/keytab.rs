@@ -48,7 +48,7 @@ async fn make_keys(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<KeysInput>,
 ) -> Result<Json<KeytabView>, Problem> {
-    let source = sources::find(&context, id)?.id;
+    let source = sources::find_ldap(&context, id)?.id;
     let (by, names) =
         (domain_join::credentials(input.by)?, domain_join::hosts("names", &input.names)?);
     let created = domain_join::open_membership(&context)

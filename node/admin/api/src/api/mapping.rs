@@ -20,7 +20,7 @@ use posthouse_sources::{
 use uuid::Uuid;
 
 use super::sources::{
-    find,
+    find_ldap,
     options::{from_mapping, to_mapping},
     sync_error,
 };
@@ -82,7 +82,7 @@ async fn get_mapping(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<MappingView>, Problem> {
-    Ok(Json(view(&context, &*find(&context, id)?)))
+    Ok(Json(view(&context, &*find_ldap(&context, id)?)))
 }
 
 /// Updates the mapping of a source, which is then synchronised immediately.
@@ -93,7 +93,7 @@ async fn set_mapping(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<MappingInput>,
 ) -> Result<Json<MappingView>, Problem> {
-    let spec = find(&context, id)?;
+    let spec = find_ldap(&context, id)?;
     store(&context, &caller, &spec, &from_mapping(&input, spec.kind)?).await?;
     Ok(Json(view(&context, &spec)))
 }
@@ -105,7 +105,7 @@ async fn preview_entry(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<EntryInput>,
 ) -> Result<Json<SourceEntryPreview>, Problem> {
-    let spec = find(&context, id)?;
+    let spec = find_ldap(&context, id)?;
     let options = match &input.mapping {
         Some(mapping) => from_mapping(mapping, spec.kind)?,
         None => stored_options(&context, &spec)?,
@@ -121,7 +121,7 @@ async fn choose_entries(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<ChooseInput>,
 ) -> Result<Json<MappingView>, Problem> {
-    let spec = find(&context, id)?;
+    let spec = find_ldap(&context, id)?;
     let mut options = stored_options(&context, &spec)?;
     if input.entries.len() > 100 {
         return Err(Problem::invalid("entries", "at most 100 entries are allowed in one request"));

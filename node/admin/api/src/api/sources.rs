@@ -2,6 +2,7 @@
 
 mod endpoint;
 pub(super) mod options;
+mod scim;
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use posthouse_api_types::{
     KindName, MappingInput, SourcePreview, SourceReport, SourceView, TlsName,
 };
 use posthouse_directory::{
-    Change, DocumentSpace, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
+    Change, DocumentSpace, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
 };
 use posthouse_sources::{SourceOptions, Watermark};
 use serde::Deserialize;
@@ -91,7 +92,7 @@ impl PreviewInput {
         &self,
         context: &HttpContext,
     ) -> Result<(SourceSpec, SourceOptions, String), Problem> {
-        let before = self.id.map(|id| find(context, id)).transpose()?;
+        let before = self.id.map(|id| find_ldap(context, id)).transpose()?;
         let spec = self.source.spec(context, before.as_deref())?;
         let password = self.source.password(context, before.as_deref(), &spec)?;
         let options = match (&self.mapping, &before) {
@@ -128,6 +129,7 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> SourceView {
         problem: spec.problem.clone(),
         accounts: context.directory.accounts_of(spec.id).len(),
         conflicts: context.directory.conflicts(spec.id).into_iter().map(Into::into).collect(),
+        tenant_url: (spec.kind == SourceKind::Scim).then(|| scim::tenant_url(context)),
     }
 }
 
@@ -135,7 +137,7 @@ fn view(context: &HttpContext, spec: &SourceSpec) -> SourceView {
 fn change_tracking(spec: &SourceSpec) -> &'static str {
     let watermark = spec.watermark.as_deref().and_then(Watermark::decode);
     match (watermark, spec.kind) {
-        (None, _) => "",
+        (None, _) | (_, SourceKind::Scim) => "",
         (Some(mark), SourceKind::ActiveDirectory) if mark.uses_dirsync() => "dirsync",
         (Some(_), SourceKind::ActiveDirectory) => "usn_changed",
         (Some(_), SourceKind::OpenDirectory | SourceKind::Ldap) => "modify_timestamp",
@@ -156,6 +158,12 @@ impl SourceInput {
         context: &HttpContext,
         before: Option<&SourceSpec>,
     ) -> Result<SourceSpec, Problem> {
+        if matches!(self.kind, KindName::Scim) {
+            let remedy = "Run posthouse source add-scim, or use POST /sources/scim.";
+            return Err(
+                Problem::invalid("kind", "a SCIM connection has no LDAP settings").remedy(remedy)
+            );
+        }
         let directory_domain = validate::line("directory_domain", &self.directory_domain)?;
         if directory_domain.is_empty() {
             return Err(Problem::invalid(
@@ -180,7 +188,7 @@ impl SourceInput {
             id: before.map_or_else(|| SourceId(new_id()), |before| before.id),
             name: if name.is_empty() { directory_domain.clone() } else { name },
             kind,
-            domain: self.mail_domain(context)?,
+            domain: mail_domain(context, self.domain)?.id,
             directory_domain: directory_domain.to_lowercase(),
             controllers: validate::lines("controllers", &self.controllers)?,
             tls: match self.tls {
@@ -197,16 +205,6 @@ impl SourceInput {
             watermark: before.and_then(|before| before.watermark.clone()),
             problem: before.map(|before| before.problem.clone()).unwrap_or_default(),
         })
-    }
-
-    fn mail_domain(&self, context: &HttpContext) -> Result<DomainId, Problem> {
-        let wanted = self.domain.map(DomainId);
-        let domains = context.directory.domains();
-        domains
-            .iter()
-            .find(|domain| wanted.map_or(domain.primary, |id| domain.id == id))
-            .map(|domain| domain.id)
-            .ok_or_else(|| Problem::not_found("domain").field("domain"))
     }
 
     /// Returns the bind password. A stored password is reused only for the same servers, CAs and
@@ -246,17 +244,34 @@ impl SourceInput {
     }
 }
 
+/// Returns the domain with this id, or the primary domain for `None`.
+fn mail_domain(context: &HttpContext, id: Option<Uuid>) -> Result<Arc<Domain>, Problem> {
+    let mut domains = context.directory.domains().into_iter();
+    domains
+        .find(|domain| id.map_or(domain.primary, |id| domain.id == DomainId(id)))
+        .ok_or_else(|| Problem::not_found("domain").field("domain"))
+}
+
 /// Returns whether the source binds as the cluster's machine account, whose password no
 /// administrator knows.
 fn is_joined(context: &HttpContext, source: SourceId) -> bool {
     context.directory.document(DocumentSpace::MachineAccount, source.0.as_bytes()).is_some()
 }
 
-pub(super) fn find(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
+fn find(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
     let mut sources = context.directory.sources().into_iter();
     sources
         .find(|source| source.id.0 == id)
         .ok_or_else(|| Problem::not_found("directory connection"))
+}
+
+/// Finds a source for an operation that connects to its LDAP servers or configures their mapping.
+pub(super) fn find_ldap(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
+    Some(find(context, id)?).filter(|source| source.kind.uses_ldap()).ok_or_else(|| {
+        let text = "this operation is not available for a SCIM connection";
+        Problem::new(StatusCode::CONFLICT, "not_ldap", text)
+            .remedy("Start provisioning and change its mappings in the identity provider.")
+    })
 }
 
 async fn put(
@@ -308,7 +323,11 @@ async fn update_source(
     Input(input): Input<SourceInput>,
 ) -> Result<Json<SourceView>, Problem> {
     let before = find(&context, id)?;
-    put(&context, &caller, Some(&before), &input).await
+    if before.kind.uses_ldap() {
+        return put(&context, &caller, Some(&before), &input).await;
+    }
+    context.directory.change(caller.actor, scim::update(&context, &before, &input)?).await?;
+    Ok(Json(view(&context, &*find(&context, id)?)))
 }
 
 /// Removes a source. Its accounts are disabled but not removed.
@@ -345,7 +364,7 @@ async fn sync_source(
     State(context): State<Arc<HttpContext>>,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceReport>, Problem> {
-    let source = find(&context, id)?;
+    let source = find_ldap(&context, id)?;
     let mut report = context.sources.sync(source.id).await.map_err(sync_error)?;
     let conflicts = context.directory.conflicts(source.id);
     let listed = conflicts.iter().take(MAX_CONFLICT_NOTES);
@@ -367,7 +386,7 @@ async fn confirm_source(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<SourceReport>, Problem> {
-    let source = find(&context, id)?;
+    let source = find_ldap(&context, id)?;
     let text =
         format!("confirmed the removal of accounts from the directory connection {}", source.name);
     context.directory.change(caller.actor, Change::Audit(text)).await?;

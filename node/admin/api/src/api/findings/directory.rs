@@ -41,7 +41,7 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
             all.push(Finding::new(kind::ACCESS_RULE_ORPHANED, &rule.name, message, remedy));
         }
     }
-    if !sources.is_empty() && context.auth.keytab().is_empty() {
+    if !context.directory.ldap_sources().is_empty() && context.auth.keytab().is_empty() {
         let message = "no keytab is installed, so users cannot sign in with Kerberos";
         let remedy =
             "Create a keytab in the directory, and upload it under Authentication › Kerberos.";
@@ -65,8 +65,12 @@ fn sync_conflicts(context: &HttpContext, source: &SourceSpec) -> Vec<Finding> {
         let omitted = conflicts.len() - MAX_CONFLICTS;
         all.push(finding(
             &format!("{omitted} more accounts have name or address conflicts"),
-            "Synchronise the connection under Authentication › Directories to list them, or run \
-             posthouse source list.",
+            match source.kind.uses_ldap() {
+                true => "Synchronise the connection under Authentication › Directories to list them, or \
+                     run posthouse source list.",
+                false => "Open the connection under Authentication › Directories to list them, or run \
+                     posthouse source list.",
+            },
         ));
     }
     all
