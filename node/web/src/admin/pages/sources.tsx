@@ -4,7 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
-import { DirectoryFields, type DirectoryForm, directoryInput, newDirectory } from "../parts/directory";
+import { DirectoryFields, type DirectoryForm, type DirectoryKind, directoryInput, newDirectory } from "../parts/directory";
 import { said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
@@ -12,6 +12,7 @@ import { MappingPanel } from "../parts/mapping";
 import { Page } from "../../shared/parts/page";
 import { Preview } from "../parts/preview";
 import { RemoveButton } from "../../shared/parts/remove";
+import { ScimEditor } from "../parts/scim";
 import { useRights } from "../../shared/session";
 import { Sortable } from "../parts/sortable";
 
@@ -20,26 +21,32 @@ type Source = Schemas["SourceView"];
 export function SourcesPage() {
   const sources = useQuery({ queryKey: ["sources"], queryFn: () => api("get", "/sources"), refetchInterval: 10_000 });
   const rights = useRights();
-  const [opened, setOpened] = useState<{ source?: Source } | null>(null);
+  const [opened, setOpened] = useState<{ source?: Source; scim?: boolean } | null>(null);
+  const ConnectionEditor = opened?.scim ? ScimEditor : SourceEditor;
   return (
     <Page title={t("Directories")} about={t("Users, groups and contacts are synchronised from Active Directory, Open Directory or LDAP. Users sign in with their directory credentials.")}
-      actions={rights.full && <Button onClick={() => setOpened({})}>{t("Add a directory")}</Button>}>
+      actions={rights.full && (
+        <Group>
+          <Button variant="default" onClick={() => setOpened({ scim: true })}>{t("Add Entra ID (SCIM)")}</Button>
+          <Button onClick={() => setOpened({})}>{t("Add a directory")}</Button>
+        </Group>
+      )}>
       <Loaded query={sources}>
         {(found) =>
           found.length === 0 ? (
             <Empty title={t("No directory is connected")}>{t("You can create users manually, or add a directory to synchronise its users automatically.")}</Empty>
           ) : (
-            <Sortable label={t("Directories")} rows={found} rowKey={(source) => source.id} onOpen={(source) => setOpened({ source })}
+            <Sortable label={t("Directories")} rows={found} rowKey={(source) => source.id} onOpen={(source) => setOpened({ source, scim: source.kind === "scim" })}
               columns={[
                 { title: t("Name"), cell: (source) => source.name, by: true },
-                { title: t("Directory"), cell: (source) => source.directory_domain, by: true },
+                { title: t("Directory"), cell: (source) => (source.kind === "scim" ? "SCIM" : source.directory_domain), by: true },
                 { title: t("Accounts"), cell: (source) => source.accounts, by: true },
                 { title: t("Status"), cell: (source) => <SourceState source={source} /> },
               ]} />
           )
         }
       </Loaded>
-      {opened && <SourceEditor before={opened.source} close={() => setOpened(null)} />}
+      {opened && <ConnectionEditor before={opened.source} close={() => setOpened(null)} />}
     </Page>
   );
 }
@@ -47,12 +54,14 @@ export function SourcesPage() {
 function SourceState({ source }: { source: Source }) {
   if (!source.enabled) return <Badge color="gray" variant="light">{t("disabled")}</Badge>;
   if (source.problem) return <Text size="sm" c="red" className="wrap">{said(source.problem)}</Text>;
+  // Only the SCIM client knows whether it has sent everything.
+  if (source.kind === "scim") return <Badge color={source.read ? "green" : "yellow"} variant="light">{source.read ? t("accepting requests") : t("no accounts received")}</Badge>;
   return source.read ? <Badge color="green" variant="light">{t("up to date")}</Badge> : <Badge color="yellow" variant="light">{t("initial sync")}</Badge>;
 }
 
 function form(source: Source): DirectoryForm {
   return {
-    kind: source.kind,
+    kind: source.kind as DirectoryKind,
     directory_domain: source.directory_domain,
     controllers: source.controllers.join("\n"),
     tls: source.tls,

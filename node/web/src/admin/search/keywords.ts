@@ -31,7 +31,7 @@ const KEYWORDS: Record<string, string> = {
   "/archive-volumes": "verify archive, integrity, Archiv prüfen, Integrität",
   "/appearance": "branding, logo, colour, color, theme, signature, default language, OWA, Farbe, Design, Signatur, Standardsprache",
   "/sessions": "session timeout, remote images, Sitzungsdauer, externe Bilder",
-  "/sources": "Active Directory, AD, LDAP, Open Directory, directory sync, domain controller, Verzeichnisdienst, Synchronisierung, Domänencontroller",
+  "/sources": "Active Directory, AD, LDAP, Open Directory, Entra ID, Azure AD, SCIM, provisioning, directory sync, domain controller, Verzeichnisdienst, Synchronisierung, Domänencontroller",
   "/membership": "domain join, AD, computer account, Domänenbeitritt, Computerkonto",
   "/kerberos": "single sign-on, SSO, keytab, SPN, GSSAPI, NTLM, einmaliges Anmelden",
   "/passwords": "password policy, complexity, lockout, brute force, fail2ban, Passwortrichtlinie, Kennwortrichtlinie, Kontosperrung",
