@@ -2280,6 +2280,49 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/oidc": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the settings of the OpenID Connect provider. */
+        get: operations["oidc_provider"];
+        /**
+         * Configures the OpenID Connect provider. A new issuer or CA is checked by fetching the provider's
+         *     metadata and keys.
+         */
+        put: operations["set_oidc_provider"];
+        post?: never;
+        /**
+         * Removes the OpenID Connect provider. The links remain, and apply again if the same issuer is
+         *     configured.
+         */
+        delete: operations["remove_oidc_provider"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/oidc/trial": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Completes a trial sign-in and returns the claims. No account is linked and no session is started. */
+        put: operations["finish_oidc_trial"];
+        /** Starts a trial sign-in, which works while the provider is disabled. */
+        post: operations["begin_oidc_trial"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/openapi.json": {
         parameters: {
             query?: never;
@@ -3051,7 +3094,8 @@ export interface paths {
          * Signs in with a name and password and sets the session cookie. Besides `sign_on_failed`, the
          *     error code can be `second_factor` (also send the code), `password_expired` (also send a new
          *     password; the remedy states the password policy) or `password_expired_elsewhere` (the password
-         *     can be changed only in the external directory).
+         *     can be changed only in the external directory). If the two-factor policy asks for more, any way
+         *     of signing in fails with `second_step_code`, `second_step_enrolment` or `second_step_passkey`.
          */
         post: operations["sign_on"];
         /** Signs out. */
@@ -3561,6 +3605,93 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/oidc": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Completes a sign-in at the identity provider and sets the session cookie. */
+        put: operations["finish_oidc_sign_in"];
+        /** Starts a sign-in at the identity provider. */
+        post: operations["begin_oidc_sign_in"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/passkey": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Signs in with a passkey and sets the session cookie. */
+        put: operations["sign_in_with_passkey"];
+        /** Starts a sign-in with a passkey. */
+        post: operations["begin_passkey_sign_in"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/passkeys": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Registers a passkey for the caller. */
+        post: operations["register_passkey"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/passkeys/challenge": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Starts the registration of a passkey for the caller, whose identity must be confirmed. */
+        post: operations["begin_passkey_registration"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/passkeys/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Removes one of the caller's passkeys, and ends the sessions that were started with it. */
+        delete: operations["remove_own_passkey"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/password": {
         parameters: {
             query?: never;
@@ -3686,6 +3817,41 @@ export interface paths {
         /** Sets the caller's mail rules and out-of-office reply. */
         put: operations["put_own_rules"];
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/second-step/code": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Completes a sign-in after the error `second_step_code`, and sets the session cookie. */
+        post: operations["complete_sign_in"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/second-step/enrolment": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Enables the authenticator app with its first code, and sets the session cookie. */
+        put: operations["confirm_required_enrolment"];
+        /** Starts setting up an authenticator app after the error `second_step_enrolment`. */
+        post: operations["begin_required_enrolment"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3912,6 +4078,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/sources/scim": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Creates a source whose accounts a SCIM client provisions, and returns its token. */
+        post: operations["create_scim_source"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/sources/{id}": {
         parameters: {
             query?: never;
@@ -4035,6 +4218,23 @@ export interface paths {
         put?: never;
         /** Synchronises a source now. */
         post: operations["sync_source"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/sources/{id}/token": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Replaces the token of a SCIM source. The previous token stops working immediately. */
+        post: operations["regenerate_scim_token"];
         delete?: never;
         options?: never;
         head?: never;
@@ -4291,6 +4491,27 @@ export interface paths {
          *     it within seconds.
          */
         put: operations["complete_tls_request"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/two-factor-policy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the two-factor policy, and the users who have yet to set up a second factor. */
+        get: operations["two_factor_policy"];
+        /**
+         * Replaces the two-factor policy. When a grace period ends, so do the sessions that were started
+         *     with one factor.
+         */
+        put: operations["set_two_factor_policy"];
         post?: never;
         delete?: never;
         options?: never;
@@ -5015,6 +5236,44 @@ export interface paths {
         put: operations["set_must_change"];
         post?: never;
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/oidc-link": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Lets a user of the identity provider sign in to this account. Administrators must be linked in
+         *     this way; other users are linked at their first sign-in.
+         */
+        put: operations["link_oidc_user"];
+        post?: never;
+        /** Removes an account's link to the identity provider. Open sessions continue. */
+        delete: operations["unlink_oidc_user"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/passkeys/{credential}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Removes a user's passkey, and ends the sessions that were started with it. */
+        delete: operations["remove_passkey"];
         options?: never;
         head?: never;
         patch?: never;
@@ -5857,6 +6116,15 @@ export interface components {
             text: string;
             /** @description The actor: an address, or the name of an automatic task. */
             who: string;
+        };
+        /** @description The fields that every response of an authenticator has. */
+        AuthenticatorInput: {
+            /** @description The authenticator data. */
+            authenticator_data: string;
+            /** @description The field `clientDataJSON`. */
+            client_data: string;
+            /** @description The credential ID. */
+            credential_id: string;
         };
         /** @description The CAs to trust. */
         AuthorityInput: {
@@ -7051,6 +7319,10 @@ export interface components {
         CredentialsView: {
             /** @description The app passwords, newest first. */
             app_passwords: components["schemas"]["AppPasswordView"][];
+            /** @description The identity provider's user who may sign in to the account. */
+            oidc_subject?: string | null;
+            /** @description The passkeys, oldest first. */
+            passkeys?: components["schemas"]["PasskeyView"][];
             /** @description The number of unused recovery codes. */
             recovery_codes: number;
             /** @description Whether the web UI requires a second factor. */
@@ -7887,7 +8159,7 @@ export interface components {
          * @description The kind of directory.
          * @enum {string}
          */
-        KindName: "active_directory" | "open_directory" | "ldap";
+        KindName: "active_directory" | "open_directory" | "ldap" | "scim";
         /** @description The last backup that was downloaded completely. */
         LastBackup: {
             /**
@@ -9052,6 +9324,121 @@ export interface components {
             /** @description The version; empty until the update is complete and its signature has been verified. */
             version: string;
         };
+        /** @description The identity provider's user who may sign in to an account. */
+        OidcLinkInput: {
+            /** @description The value of the user's subject claim. */
+            subject: string;
+        };
+        /** @description New settings of the OpenID Connect provider. */
+        OidcProviderInput: {
+            /**
+             * Format: password
+             * @description The client secret; empty for a public client. If it is omitted, the stored secret is kept,
+             *     provided that the issuer is unchanged.
+             */
+            client_secret?: string | null;
+            /** @description The settings. */
+            settings: components["schemas"]["OidcSettings"];
+        };
+        /** @description The OpenID Connect provider. The client secret is never returned. */
+        OidcProviderView: {
+            /** @description Whether a provider is configured. If not, `settings` holds the defaults. */
+            configured: boolean;
+            /** @description The redirect URIs to register at the provider. */
+            redirect_uris: string[];
+            /** @description The settings. */
+            settings: components["schemas"]["OidcSettings"];
+        };
+        /** @description Where the browser must go to sign in. */
+        OidcRedirect: {
+            /** @description The URL at the identity provider. */
+            url: string;
+        };
+        /** @description The parameters with which the identity provider has sent the browser back. */
+        OidcResponseInput: {
+            /** @description The authorization code. */
+            code: string;
+            /** @description The parameter `state`. */
+            state: string;
+        };
+        /** @description The settings of the OpenID Connect provider, apart from the client secret. */
+        OidcSettings: {
+            /**
+             * @description The CAs of the provider's certificate in PEM format; empty for the system's CAs.
+             * @default
+             */
+            ca: string;
+            /**
+             * @description The client ID (application ID).
+             * @default
+             */
+            client_id: string;
+            /**
+             * @description Whether users can sign in. A trial sign-in works regardless.
+             * @default false
+             */
+            enabled: boolean;
+            /**
+             * @description Whether the provider requires a second factor for every sign-in.
+             * @default false
+             */
+            enforces_mfa: boolean;
+            /**
+             * @description The issuer URL, exactly as the provider states it.
+             * @default
+             */
+            issuer: string;
+            /**
+             * @description The claim that is matched against login names at a user's first sign-in.
+             * @default email
+             */
+            login_claim: string;
+            /**
+             * @description The audience of the access tokens of mail clients; empty to accept none.
+             * @default
+             */
+            mail_audience: string;
+            /**
+             * @description The scope that the access tokens of mail clients must have.
+             * @default
+             */
+            mail_scope: string;
+            /**
+             * @description The name on the sign-in button.
+             * @default OpenID Connect
+             */
+            name: string;
+            /**
+             * @description The scopes to request, separated by spaces.
+             * @default openid profile email
+             */
+            scopes: string;
+            /**
+             * @description The claim that identifies a user permanently.
+             * @default sub
+             */
+            subject_claim: string;
+        };
+        /** @description The start of a sign-in at the identity provider. */
+        OidcStartInput: {
+            /** @description Whether the browser returns to the admin console instead of webmail. */
+            console?: boolean;
+            /** @description Whether this is a public computer, as for a sign-in with a password. */
+            public?: boolean | null;
+        };
+        /** @description The outcome of a trial sign-in. */
+        OidcTrialView: {
+            /** @description The account that this user would sign in to. */
+            account?: string | null;
+            /** @description The claims of the ID token. */
+            claims: unknown;
+            /** @description Whether the sign-in counts as two-factor authentication. */
+            multi_factor: boolean;
+            /** @description The reason why there is no such account. */
+            problem?: string | null;
+            /** @description The value of the subject claim, if the token has it. */
+            subject?: string | null;
+        };
         /** @description An archived message with its text. */
         OpenedMessage: {
             /** @description The names of the attachments. */
@@ -9194,6 +9581,64 @@ export interface components {
              *     them.
              */
             rules: string[];
+        };
+        /** @description The parameters for `navigator.credentials.get`. */
+        PasskeyChallenge: {
+            /** @description The challenge, which is valid once and for ten minutes. */
+            challenge: string;
+            /** @description The relying party ID. */
+            host: string;
+        };
+        /** @description The parameters for `navigator.credentials.create`. */
+        PasskeyCreation: components["schemas"]["PasskeyChallenge"] & {
+            /** @description The supported COSE algorithms, in order of preference. */
+            algorithms: number[];
+            /** @description The credential IDs of the user's passkeys. */
+            existing: string[];
+            /** @description The user handle. */
+            user_handle: string;
+        };
+        /** @description A new passkey. */
+        PasskeyInput: {
+            /**
+             * Format: int32
+             * @description The result of `getPublicKeyAlgorithm`.
+             */
+            algorithm: number;
+            /** @description A name, such as that of the device. */
+            name: string;
+            /** @description The result of `getPublicKey`. */
+            public_key: string;
+            /** @description The authenticator's response. */
+            response: components["schemas"]["AuthenticatorInput"];
+        };
+        /** @description A sign-in with a passkey. */
+        PasskeyLoginInput: {
+            /** @description Whether this is a public computer, as for a sign-in with a password. */
+            public?: boolean | null;
+            /** @description The authenticator's response. */
+            response: components["schemas"]["AuthenticatorInput"];
+            /** @description The signature. */
+            signature: string;
+            /** @description The user handle. */
+            user_handle: string;
+        };
+        /** @description A registered passkey. */
+        PasskeyView: {
+            /**
+             * Format: int64
+             * @description When it was registered, in milliseconds since the Unix epoch.
+             */
+            created: number;
+            /** @description The host name at which it works. */
+            host: string;
+            /**
+             * Format: uuid
+             * @description The ID of the passkey.
+             */
+            id: string;
+            /** @description The name that its owner gave it. */
+            name: string;
         };
         /**
          * @description How the password changes of a source's users are sent to the directory.
@@ -9459,7 +9904,8 @@ export interface components {
             code?: string;
             /**
              * Format: password
-             * @description Password.
+             * @description The password. It may be empty for ten minutes after a sign-in with a passkey or at the
+             *     identity provider.
              */
             password: string;
         };
@@ -10280,6 +10726,29 @@ export interface components {
             /** @description The total number of matching mailboxes. */
             total: number;
         };
+        /** @description The settings for a SCIM client. The token is returned only once. */
+        ScimCredentials: {
+            /**
+             * Format: uuid
+             * @description The source ID.
+             */
+            id: string;
+            /** @description The URL to enter in the SCIM client. */
+            tenant_url: string;
+            /** @description The bearer token. */
+            token: string;
+        };
+        /** @description A SCIM source to create. */
+        ScimSourceInput: {
+            /**
+             * Format: uuid
+             * @description The mail domain of groups, and of users whose user name is not in a hosted domain. The
+             *     default is the primary domain.
+             */
+            domain?: string | null;
+            /** @description Name for administrators. */
+            name: string;
+        };
         /** @description A Sieve script. */
         ScriptText: {
             /** @description The Sieve source (RFC 5228); empty for no script. */
@@ -10692,7 +11161,7 @@ export interface components {
             name: string;
             /** @description The last error; empty if there is none. */
             problem: string;
-            /** @description Whether at least one full sync has completed. */
+            /** @description Whether at least one full sync has completed, or a SCIM client has sent an account. */
             read: boolean;
             /**
              * Format: int32
@@ -10700,6 +11169,8 @@ export interface components {
              *     confirmation.
              */
             removal_threshold_percent: number;
+            /** @description The URL to enter in the SCIM client. Only a SCIM source has one. */
+            tenant_url?: string | null;
             /** @description The TLS mode. */
             tls: components["schemas"]["TlsName"];
             /** @description An LDAP filter that users must match; empty for all users. */
@@ -10713,6 +11184,10 @@ export interface components {
              *     sign-in page shows.
              */
             appearance: unknown;
+            /** @description The name of the identity provider, if users can sign in with OpenID Connect. */
+            identity_provider?: string | null;
+            /** @description The host name at which passkeys work. */
+            passkey_host: string;
             /** @description The user's webmail preferences. */
             preferences: unknown;
             /** @description The server version; empty for unauthenticated clients. */
@@ -11086,6 +11561,58 @@ export interface components {
             fingerprint: string;
             /** @description The CA's subject. */
             subject: string;
+        };
+        /** @description A user or group, and the end of its grace period. */
+        TwoFactorDeadline: {
+            /**
+             * Format: int64
+             * @description The end of the grace period, in milliseconds since the Unix epoch.
+             */
+            enforced_from: number;
+            /**
+             * Format: uuid
+             * @description The ID of the user or group.
+             */
+            id: string;
+            /** @description Its name; empty for a deleted group. */
+            name: string;
+        };
+        /** @description The users who must use two-factor authentication. */
+        TwoFactorPolicyInput: {
+            /** @description Whether it applies to the users who have an administrative role. */
+            administrators?: boolean;
+            /** @description Whether mail and calendar clients may still sign in with a Kerberos ticket. */
+            allow_kerberos?: boolean;
+            /** @description Whether the policy applies to all users. */
+            everyone?: boolean;
+            /**
+             * Format: int32
+             * @description The grace period in days, at most 365. It never postpones an existing requirement.
+             */
+            grace_days: number;
+            /** @description The groups to whose direct and indirect members it applies. */
+            groups?: string[];
+        };
+        /** @description The two-factor policy. Times are in milliseconds since the Unix epoch. */
+        TwoFactorPolicyView: {
+            /**
+             * Format: int64
+             * @description From when administrators need two factors; null if they do not.
+             */
+            administrators?: number | null;
+            /** @description Whether mail and calendar clients may still sign in with a Kerberos ticket. */
+            allow_kerberos: boolean;
+            /**
+             * Format: int64
+             * @description From when all users need two factors; null if they do not.
+             */
+            everyone?: number | null;
+            /** @description The groups whose members need two factors. */
+            groups: components["schemas"]["TwoFactorDeadline"][];
+            /** @description The first 500 enabled users to whom the policy applies and who have no second factor. */
+            unenrolled: components["schemas"]["TwoFactorDeadline"][];
+            /** @description The number of all such users. */
+            unenrolled_total: number;
         };
         /** @description A configured address that the node could not bind. The node keeps retrying. */
         UnboundAddress: {
@@ -11470,6 +11997,12 @@ export interface components {
             rights: components["schemas"]["RightsName"];
             /** @description Whether the caller may search the archive. */
             searches_archive: boolean;
+            /**
+             * Format: int64
+             * @description The time by which the user must set up two-factor authentication, in milliseconds since the
+             *     Unix epoch; null if that is not necessary.
+             */
+            two_factor_due?: number | null;
             /** @description The server version. */
             version: string;
         };
@@ -16995,6 +17528,152 @@ export interface operations {
             };
         };
     };
+    oidc_provider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OidcProviderView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_oidc_provider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OidcProviderInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OidcProviderView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_oidc_provider: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    finish_oidc_trial: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OidcResponseInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OidcTrialView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    begin_oidc_trial: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OidcRedirect"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     openapi_document: {
         parameters: {
             query?: never;
@@ -19722,6 +20401,223 @@ export interface operations {
             };
         };
     };
+    finish_oidc_sign_in: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OidcResponseInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WhoAmI"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    begin_oidc_sign_in: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OidcStartInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OidcRedirect"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    sign_in_with_passkey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PasskeyLoginInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WhoAmI"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    begin_passkey_sign_in: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PasskeyChallenge"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    register_passkey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PasskeyInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PasskeyView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    begin_passkey_registration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Proof"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PasskeyCreation"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_own_passkey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Removed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     own_password: {
         parameters: {
             query?: never;
@@ -19988,6 +20884,98 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SortingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    complete_sign_in: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Code"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WhoAmI"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    confirm_required_enrolment: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Code"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RecoveryCodes"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    begin_required_enrolment: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NewTotpView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20509,6 +21497,38 @@ export interface operations {
             };
         };
     };
+    create_scim_source: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ScimSourceInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ScimCredentials"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_source: {
         parameters: {
             query?: never;
@@ -20815,6 +21835,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SourceReport"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    regenerate_scim_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ScimCredentials"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21378,6 +22428,66 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["TlsView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    two_factor_policy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TwoFactorPolicyView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_two_factor_policy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TwoFactorPolicyInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TwoFactorPolicyView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -23070,6 +24180,96 @@ export interface operations {
         };
         responses: {
             /** @description Set */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    link_oidc_user: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OidcLinkInput"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    unlink_oidc_user: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_passkey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                credential: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Removed */
             204: {
                 headers: {
                     [name: string]: unknown;
