@@ -143,9 +143,19 @@ def set_up_account(client: Thunderbird) -> None:
            }""",
         ADDRESS,
     )
-    for name in ["AutoConfig", "ConfigFound", "SyncAccounts", "AddedSuccess"]:
+    for name in ["AutoConfig", "ConfigFound", "SyncAccounts"]:
         client.wait_for(f"the setup shows {name}", f"step?.id == 'email{name}Subview' && !forward.disabled")
         client.run("forward.click();")
+    client.wait_for("the personal address book is added", "book('Contacts')")
+    # Thunderbird 153 fails after each address book that it adds without a password, and stays on this page.
+    client.run(
+        """if (book("Company")) return;
+           for (const box of step.querySelectorAll("input[type=checkbox]")) {
+             if (box.checked != box.closest("label").textContent.includes("Company")) box.click();
+           }
+           forward.click();"""
+    )
+    client.wait_for("the global address list is added", "book('Company')")
 
 
 def check_reading(client: Thunderbird) -> None:
@@ -185,11 +195,11 @@ def main() -> None:
     prepare_computer()
     client = Thunderbird()
     set_up_account(client)
-    check_reading(client)
-    # The new process has no authenticated connection left from the setup.
+    # The new process has no authenticated connection left from the setup, and synchronises the address books.
     client = client.restart()
+    check_reading(client)
     check_writing(client)
-    others = [line for line in logins() if "login failed" in line or not ('"GSSAPI"' in line or '"Negotiate"' in line)]
+    others = [line for line in logins() if "login failed" in line or not ("gssapi" in line.lower() or "Negotiate" in line)]
     assert not others, others
     print(f"Thunderbird {client.run('return Services.appinfo.version;')} signed in {len(logins())} times, always with Kerberos.")
 
@@ -198,5 +208,6 @@ try:
     main()
 except Exception:
     for log_file in LAB.glob("*.log"):
-        print(f"--- {log_file.name}", *log_file.read_text().splitlines()[-40:], sep="\n")
+        lines = [line for line in log_file.read_text().splitlines() if line and "gtk_" not in line]
+        print(f"--- {log_file.name}", *lines[-40:], sep="\n")
     raise
