@@ -232,10 +232,10 @@ impl Site {
         Ok(())
     }
 
-    fn run(&mut self, rounds: usize) -> Result<()> {
+    fn run(&mut self, faults: &[Fault], rounds: usize) -> Result<()> {
         let (host, ca) = (self.hosts().namespace(CLIENT), self.cluster.node(1).ca());
         let client = wait(TIMEOUT, || Client::sign_in(host.clone(), self.floating, &ca))?;
-        for fault in [Fault::Kill, Fault::Freeze, Fault::Unplug, Fault::PlannedStop] {
+        for &fault in faults {
             let outages = (1..=rounds).map(|round| {
                 self.run_round(&client, fault).with_context(|| format!("{fault:?}, round {round}"))
             });
@@ -251,6 +251,11 @@ impl Site {
 #[test]
 fn client_reaches_a_surviving_node_after_each_fault() {
     let rounds = std::env::var("FAILOVER_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
+    let mut faults = vec![Fault::Kill, Fault::Freeze, Fault::Unplug, Fault::PlannedStop];
+    if let Ok(name) = std::env::var("FAILOVER_FAULT") {
+        faults.retain(|fault| format!("{fault:?}") == name);
+        assert!(!faults.is_empty(), "FAILOVER_FAULT must be Kill, Freeze, Unplug or PlannedStop");
+    }
     let mut site = Site::start().unwrap();
-    site.run(rounds).unwrap_or_else(|error| panic!("{error:#}\n{}", site.cluster.logs()));
+    site.run(&faults, rounds).unwrap_or_else(|error| panic!("{error:#}\n{}", site.cluster.logs()));
 }
