@@ -12,10 +12,13 @@ use crate::interfaces::{self, Interfaces, MAX_LIFETIME};
 use crate::neighbours::Announcer;
 use crate::protocol::Assignment;
 
-/// A new address is announced every second for this long, which outlasts the previous holder's
-/// lifetime.
+/// A new address is announced at least every second for this long, which outlasts the previous
+/// holder's lifetime.
 const TAKEOVER_PERIOD: Duration = Duration::from_secs(6);
 const TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
+/// The first announcements are repeated quickly. During a handover, the previous holder can still
+/// announce the address or answer a request for it, which points clients back to that node.
+const FIRST_INTERVAL: Duration = Duration::from_millis(50);
 /// Later announcements correct the caches of hosts that missed the first ones.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -122,8 +125,10 @@ impl Leases {
         if let Err(error) = self.announcer.announce(&lease.interface, address) {
             warn!(target: "warning", %address, "cannot announce the floating address: {error:#}");
         }
-        let is_takeover = lease.assigned.elapsed() < TAKEOVER_PERIOD;
-        let interval = if is_takeover { TAKEOVER_INTERVAL } else { REFRESH_INTERVAL };
+        let interval = match lease.assigned.elapsed() {
+            age if age < TAKEOVER_PERIOD => age.clamp(FIRST_INTERVAL, TAKEOVER_INTERVAL),
+            _ => REFRESH_INTERVAL,
+        };
         lease.next_announcement = Instant::now() + interval;
     }
 }
