@@ -109,7 +109,10 @@ async fn bootstrap_data_uses_the_host_then_the_users_domain() {
 
     let anonymous = start_at(&mut node.client(), "post.branch.test:443").await;
     let appearance = json!({"name": "Branch", "notice": notice});
-    let wanted = json!({"release": "", "appearance": appearance, "session": null, "preferences": null, "tickets": false});
+    let wanted = json!({
+        "release": "", "appearance": appearance, "session": null, "preferences": null,
+        "tickets": false, "identity_provider": null, "passkey_host": "mail.example.test",
+    });
     assert_eq!(anonymous, wanted);
     assert_eq!(start_at(&mut node.client(), "branch.test").await["appearance"]["name"], "All");
     let mut anna = node.login("anna").await;

@@ -283,7 +283,7 @@ async fn token_endpoint() -> (String, JoinHandle<String>) {
     let url = format!("http://{}/token", listener.local_addr().unwrap());
     let serve = async move {
         let (mut stream, mut received) = (listener.accept().await.unwrap().0, Vec::new());
-        while !received.ends_with(b"canary%2D1") {
+        while !received.ends_with(b"canary-1") {
             assert!(stream.read_buf(&mut received).await.unwrap() > 0);
         }
         let response = b"HTTP/1.1 200 OK\r\nContent-Length: 22\r\n\r\n{\"access_token\":\"tok\"}";
@@ -314,7 +314,7 @@ async fn each_administrator_login_method_works() {
         let Listing { items, problems } = folders.unwrap();
         assert_eq!((items[0].role, &*problems[0].subject), (FolderRole::Inbox, "all folders except INBOX"));
     }
-    let form = "grant_type=client_credentials&client_id=app&scope=a%2Fb&client_secret=canary%2D1";
+    let form = "grant_type=client_credentials&client_id=app&scope=a%2Fb&client_secret=canary-1";
     assert!(request.await.unwrap().ends_with(form));
 }
 
