@@ -72,6 +72,24 @@ fn wait_until_stopped(pid: u32) -> Result<()> {
     })
 }
 
+/// Uses all protocols repeatedly while `holder` hands the addresses over, and once more afterwards.
+/// Returns the longest time that this took, including retries.
+fn longest_wait_during_handover(
+    client: &Client,
+    holder: &Namespace,
+    [v4, v6]: [IpAddr; 2],
+) -> Result<Duration> {
+    let (began, mut longest) = (Instant::now(), Duration::ZERO);
+    loop {
+        let is_released = !has_address(holder, v4)? && !has_address(holder, v6)?;
+        longest = longest.max(client.wait_for_all_protocols(Instant::now())?);
+        if is_released {
+            return Ok(longest);
+        }
+        ensure!(began.elapsed() < TIMEOUT, "the stopping node does not release the addresses");
+    }
+}
+
 struct Site {
     cluster: TestCluster,
     floating: [IpAddr; 2],
@@ -123,7 +141,7 @@ impl Site {
         })
     }
 
-    /// Injects a fault and returns how long it took until all protocols worked on another node.
+    /// Injects a fault and returns how long the client had to wait until all protocols worked.
     fn fail_over(&mut self, client: &Client, holder: usize, fault: Fault) -> Result<Duration> {
         let (host, floating) = (self.hosts().namespace(holder), self.floating);
         let began = Instant::now();
@@ -137,14 +155,7 @@ impl Site {
             Fault::PlannedStop => {
                 return thread::scope(|scope| {
                     let stopping = scope.spawn(|| self.cluster.stop(holder));
-                    // A request that the stopping node still serves must not end the measurement.
-                    for address in floating {
-                        wait(TIMEOUT, || {
-                            ensure!(!has_address(&host, address)?, "{address} is not released");
-                            Ok(())
-                        })?;
-                    }
-                    let outage = client.wait_for_all_protocols(began);
+                    let outage = longest_wait_during_handover(client, &host, floating);
                     stopping.join().unwrap().and(outage)
                 });
             }
