@@ -19,7 +19,7 @@ import { router } from "./routes";
 import { connect } from "./shell/connection";
 
 const SignOn = lazy(() => import("./sign-on"));
-const TwoFactorReminder = lazy(() => import("./more-styles").then(() => import("../shared/account/two-factor-reminder")));
+const TwoFactorReminder = lazy(() => import("./two-factor-reminder"));
 
 function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
   const { scheme } = usePreferences();
