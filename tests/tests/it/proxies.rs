@@ -7,6 +7,7 @@ use std::{
     fs,
     net::SocketAddr,
     process::{Child, Command},
+    slice,
 };
 
 use anyhow::{Context, Result, ensure};
@@ -98,9 +99,15 @@ struct Haproxy(Child);
 
 impl Haproxy {
     /// Starts HAProxy with the guide's configuration number `example`, followed by `extra`.
-    fn start(node: &TestNode, example: usize, extra: &str) -> Result<Self> {
+    ///
+    /// Servers beyond `nodes` are left out. HAProxy assumes that they are up until it has checked
+    /// them, and could spend all retries of a connection on them.
+    fn start(nodes: &[TestNode], example: usize, extra: &str) -> Result<Self> {
+        let (node, absent) = (&nodes[0], &NODES[nodes.len()..]);
         let block = GUIDE.split("```haproxy\n").nth(example).context("no such example")?;
         let (config, _) = block.split_once("```").context("the example does not end")?;
+        let is_used = |line: &&str| !absent.iter().any(|address| line.contains(address));
+        let config: String = config.split_inclusive('\n').filter(is_used).collect();
         let config = config.replace("/etc/haproxy", &node.scratch().display().to_string());
         let path = node.scratch().join("haproxy.cfg");
         fs::write(&path, format!("global\n    maxconn 100\n{config}{extra}"))?;
@@ -109,8 +116,8 @@ impl Haproxy {
     }
 
     /// Starts the guide's load balancer, and waits until it reaches a node.
-    fn balance(node: &TestNode, extra: &str) -> Result<Self> {
-        let haproxy = Self::start(node, 1, extra)?;
+    fn balance(nodes: &[TestNode], extra: &str) -> Result<Self> {
+        let haproxy = Self::start(nodes, 1, extra)?;
         wait_until_ready(BALANCER)?;
         Ok(haproxy)
     }
@@ -174,7 +181,7 @@ fn every_service_sees_the_client_behind_haproxy() -> Result<()> {
         let server = format!("{}:{port} send-proxy-v2 check inter 100ms", NODES[0]);
         format!("backend {service}\n    server mail1 {server}\n")
     });
-    let _haproxy = Haproxy::balance(&node, &checks.concat())?;
+    let _haproxy = Haproxy::balance(slice::from_ref(&node), &checks.concat())?;
 
     let mut open = Vec::new();
     for (service, port) in SERVICES.into_iter().filter(|(service, _)| !service.starts_with("http"))
@@ -213,7 +220,7 @@ fn policies_apply_to_the_client_behind_haproxy() -> Result<()> {
     enter_namespace()?;
     let node = start_node(0, None)?;
     set(&node, "proxy.protocol_networks", BALANCER_SOURCE)?;
-    let _haproxy = Haproxy::balance(&node, "")?;
+    let _haproxy = Haproxy::balance(slice::from_ref(&node), "")?;
 
     // The filter rejects an executable from the Internet, and accepts it from a device.
     let reply = Smtp::connect(balancer(25))?.deliver("anna@example.test", EXECUTABLE)?;
@@ -273,7 +280,7 @@ fn misconfigured_proxy_is_refused_and_the_log_says_why() -> Result<()> {
     let unchecked =
         format!("listen smtp\n    bind {BALANCER}:2025\n    server mail1 {}:25", NODES[0]);
     let extra = format!("{}{unchecked} send-proxy-v2\n", other_versions.concat());
-    let _haproxy = Haproxy::start(&node, 1, &extra)?;
+    let _haproxy = Haproxy::start(slice::from_ref(&node), 1, &extra)?;
 
     for _ in 0..3 {
         let mut smtp = wait(TIMEOUT, || LineStream::plain(balancer(2025)))?;
@@ -325,7 +332,7 @@ fn settings_lock_out_neither_the_command_line_nor_the_caller() -> Result<()> {
     assert_eq!(http_status(&admin, "/metrics", &["--header", "X-Forwarded-For: 127.0.0.1"])?, 401);
 
     // A client that has a loopback address or the load balancer's own address is not local either.
-    let _haproxy = Haproxy::balance(&node, "")?;
+    let _haproxy = Haproxy::balance(slice::from_ref(&node), "")?;
     for source in ["127.0.0.1", BALANCER] {
         assert_eq!(http_status(BALANCER, "/metrics", &["--interface", source])?, 401, "{source}");
     }
@@ -346,7 +353,7 @@ fn forwarded_for_is_trusted_only_from_the_reverse_proxy() -> Result<()> {
     fs::copy(node.ca(), node.scratch().join("ca.pem"))?;
     set(&node, "proxy.forwarded_networks", REVERSE_PROXY_SOURCE)?;
     set(&node, "admin.networks", OTHER_CLIENT)?;
-    let _haproxy = Haproxy::start(&node, 2, "")?;
+    let _haproxy = Haproxy::start(slice::from_ref(&node), 2, "")?;
     wait_until_ready(REVERSE_PROXY)?;
 
     let forged = format!("X-Forwarded-For: {OTHER_CLIENT}");
@@ -385,7 +392,7 @@ fn proxy_that_hides_senders_is_reported_until_it_is_configured() -> Result<()> {
     let node = start_node(0, None)?;
     let extra =
         format!("listen smtp\n    bind {BALANCER}:2025\n    server mail1 {}:25\n", NODES[0]);
-    let _haproxy = Haproxy::start(&node, 1, &extra)?;
+    let _haproxy = Haproxy::start(slice::from_ref(&node), 1, &extra)?;
     let is_reported = || -> Result<bool> {
         let problems = node.json(["status"])?["problems"].to_string();
         Ok(problems.contains(&format!("the private address {BALANCER_SOURCE} delivers mail")))
@@ -438,7 +445,7 @@ fn client_reconnects_through_haproxy_after_its_node_is_killed() -> Result<()> {
         ensure!(has_three_voters(&status), "{status}");
         Ok(())
     })?;
-    let _haproxy = Haproxy::balance(&nodes[0], "")?;
+    let _haproxy = Haproxy::balance(&nodes, "")?;
 
     let mut smtp = Smtp::connect(balancer(25))?;
     let reply = smtp.deliver("anna@example.test", &message("before"))?;
