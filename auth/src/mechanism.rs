@@ -18,6 +18,8 @@ pub enum Service {
     Dav,
     /// JMAP clients. The web UI counts as [`Service::Http`] even when it uses JMAP.
     Jmap,
+    /// Exchange ActiveSync.
+    ActiveSync,
 }
 
 impl Service {
@@ -31,12 +33,21 @@ impl Service {
             Self::Pop3 => "POP3",
             Self::Dav => "CalDAV",
             Self::Jmap => "JMAP",
+            Self::ActiveSync => "ActiveSync",
         }
     }
 
     /// All services.
-    pub const ALL: &[Self] =
-        &[Self::Imap, Self::Pop3, Self::Submission, Self::Ldap, Self::Http, Self::Dav, Self::Jmap];
+    pub const ALL: &[Self] = &[
+        Self::Imap,
+        Self::Pop3,
+        Self::Submission,
+        Self::Ldap,
+        Self::Http,
+        Self::Dav,
+        Self::Jmap,
+        Self::ActiveSync,
+    ];
 
     /// Returns the keyword used in access rules and in the service lists of app passwords.
     pub const fn keyword(self) -> &'static str {
@@ -48,6 +59,7 @@ impl Service {
             Self::Pop3 => "pop3",
             Self::Dav => "dav",
             Self::Jmap => "jmap",
+            Self::ActiveSync => "activesync",
         }
     }
 
@@ -62,7 +74,7 @@ impl Service {
             Self::Imap => "imap",
             Self::Submission => "smtp",
             Self::Ldap => "ldap",
-            Self::Http | Self::Dav | Self::Jmap => "HTTP",
+            Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync => "HTTP",
             Self::Pop3 => "pop",
         }
     }
@@ -77,7 +89,7 @@ impl Service {
             Self::Imap => &["imap"],
             Self::Submission => &["smtp", "SMTPSVC"],
             Self::Ldap => &["ldap"],
-            Self::Http | Self::Dav | Self::Jmap => &["HTTP"],
+            Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync => &["HTTP"],
             Self::Pop3 => &["pop"],
         }
     }
@@ -171,7 +183,7 @@ pub struct MechanismSpec {
 }
 
 const SASL: &[Service] = &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
-const HTTP: &[Service] = &[Service::Http, Service::Dav, Service::Jmap];
+const HTTP: &[Service] = &[Service::Http, Service::Dav, Service::Jmap, Service::ActiveSync];
 
 /// All mechanisms, strongest first.
 pub const MECHANISMS: &[MechanismSpec] = &[
@@ -264,6 +276,7 @@ pub const MECHANISMS: &[MechanismSpec] = &[
             Service::Http,
             Service::Dav,
             Service::Jmap,
+            Service::ActiveSync,
         ],
         needs_tls: true,
         needs_keytab: false,

@@ -31,7 +31,8 @@
 /// 14. Deletions that name the folders to which their actor has just copied messages.
 /// 15. Scheduled messages in backups, and domains that are exempt from DANE.
 /// 16. The client host name, floating addresses, trusted proxies and alert channels.
-pub const LEVEL: u32 = 16;
+/// 17. ActiveSync devices and published free/busy information.
+pub const LEVEL: u32 = 17;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -186,6 +186,12 @@ impl Directory {
         Ok(response?)
     }
 
+    /// Waits until this node has applied every change that any node acknowledged before the call.
+    /// It fails within a few seconds if this node cannot reach a quorum.
+    pub async fn catch_up(&self) -> Result<(), ChangeError> {
+        submit::read_barrier(&self.inner.group, &*self.inner.environment.clock).await
+    }
+
     /// Ensures that the cluster level is at least `needed`. A single node raises the level
     /// immediately.
     async fn require_level(&self, needed: u32) -> Result<(), ChangeError> {

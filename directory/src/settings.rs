@@ -603,6 +603,40 @@ settings! {
     /// Let the nodes fetch remote images in messages for users who choose to view them. Otherwise
     /// remote images are never shown.
     WEB_REMOTE_IMAGES = "http.remote_pictures" alias "http.remote_images", SettingType::Bool, "true", since 11;
+    /// Let phones and other clients connect with Exchange ActiveSync.
+    ACTIVESYNC_ENABLED = "activesync.enabled", SettingType::Bool, "true", since 17;
+    /// Access state of an ActiveSync device that connects for the first time: `allow`, `quarantine`
+    /// (it receives no data until an administrator allows it) or `block`. Known devices keep their
+    /// state.
+    ACTIVESYNC_NEW_DEVICES = "activesync.new_devices", SettingType::Choice { of: &["allow", "quarantine", "block"] }, "\"allow\"", since 17;
+    /// Maximum number of ActiveSync devices per user.
+    ACTIVESYNC_MAX_DEVICES = "activesync.max_devices", integer(1, 100), "20", since 17;
+    /// Days without a connection after which an ActiveSync device is removed from the list. Blocked
+    /// devices and devices with a wipe request are kept. With 0, no device is removed.
+    ACTIVESYNC_INACTIVE_DAYS = "activesync.inactive_days", integer(0, 3_650), "180", since 17;
+    /// Request an account-only remote wipe of all ActiveSync devices of a user who is disabled or
+    /// has expired.
+    ACTIVESYNC_WIPE_LEAVERS = "activesync.wipe_leavers", SettingType::Bool, "false", since 17;
+    /// Maximum time for which an ActiveSync push request (Ping) waits for changes, in seconds. Keep
+    /// it below the idle timeout of firewalls and load balancers.
+    ACTIVESYNC_MAX_HEARTBEAT_SECONDS = "activesync.max_heartbeat_seconds", integer(60, 3_540), "3540", since 17;
+    /// Require ActiveSync devices to be locked with a PIN or password.
+    ACTIVESYNC_PIN_REQUIRED = "activesync.policy.pin_required", SettingType::Bool, "false", since 17;
+    /// Minimum length of the device PIN, if a PIN is required.
+    ACTIVESYNC_PIN_MIN_LENGTH = "activesync.policy.pin_min_length", integer(1, 16), "4", since 17;
+    /// Allow a simple device PIN such as 1111 or 1234, if a PIN is required.
+    ACTIVESYNC_SIMPLE_PIN = "activesync.policy.allow_simple_pin", SettingType::Bool, "true", since 17;
+    /// Minutes of inactivity after which a device must lock itself, if a PIN is required. With 0,
+    /// the user chooses the time.
+    ACTIVESYNC_LOCK_MINUTES = "activesync.policy.lock_minutes", integer(0, 60), "0", since 17;
+    /// Require ActiveSync devices to encrypt their storage.
+    ACTIVESYNC_ENCRYPTION_REQUIRED = "activesync.policy.encryption_required", SettingType::Bool, "false", since 17;
+    /// Let ActiveSync clients synchronise even if they do not apply the required PIN or encryption
+    /// (non-provisionable devices). Outlook for Windows is such a client.
+    ACTIVESYNC_ALLOW_NON_PROVISIONABLE = "activesync.policy.allow_non_provisionable", SettingType::Bool, "false", since 17;
+    /// Publish the free/busy times of users at an Internet free/busy URL, which Outlook reads
+    /// without signing in.
+    FREE_BUSY_PUBLISH = "calendar.publish_free_busy", SettingType::Bool, "false", since 17;
     /// Maximum number of entries that one LDAP search of the global address list returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
     /// Time limit of one LDAP search of the global address list, in seconds.

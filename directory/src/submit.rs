@@ -47,6 +47,17 @@ pub(crate) async fn submit(
     }
 }
 
+/// Runs a read barrier, and gives up after [`QUORUM_TIMEOUT`].
+pub(crate) async fn read_barrier(group: &Group, clock: &dyn Clock) -> Result<(), ChangeError> {
+    tokio::select! {
+        biased;
+        result = group.read_barrier() => {
+            result.map_err(|error| ChangeError::Unavailable(error.to_string()))
+        }
+        () = clock.sleep(QUORUM_TIMEOUT) => Err(ChangeError::NoQuorum(String::new())),
+    }
+}
+
 /// Returns whether a quorum exists or appears within [`QUORUM_TIMEOUT`].
 async fn wait_for_quorum(group: &Group, clock: &dyn Clock) -> bool {
     let deadline = clock.monotonic() + QUORUM_TIMEOUT;

@@ -148,28 +148,28 @@ impl AccessRules {
         address: IpAddr,
     ) -> Result<(), AuthError> {
         let by = |service| self.check_service(directory, account, service, address);
-        if service != Service::Jmap {
+        if !matches!(service, Service::Jmap | Service::ActiveSync) {
             return by(service);
         }
-        let has_jmap_rule = |groups: fn(&dyn DirectoryAccess, AccountId) -> Vec<AccountId>| {
+        let has_own_rule = |groups: fn(&dyn DirectoryAccess, AccountId) -> Vec<AccountId>| {
             let is_in = |group| groups(directory, account).contains(&AccountId(group));
             self.rules
                 .iter()
-                .any(|(rule, _)| rule.lists_service(Service::Jmap) && rule.group.is_none_or(is_in))
+                .any(|(rule, _)| rule.lists_service(service) && rule.group.is_none_or(is_in))
         };
         // `memberships` includes disabled groups, because their rules grant nothing but still
         // restrict.
-        if has_jmap_rule(|directory, account| directory.memberships(account)) {
-            by(Service::Jmap)?;
+        if has_own_rule(|directory, account| directory.memberships(account)) {
+            by(service)?;
         }
-        // Without a JMAP rule, the IMAP and DAV rules apply, so that existing restrictions on mail
-        // and calendars also cover JMAP.
-        if !has_jmap_rule(|directory, account| directory.groups(account)) {
+        // Without a rule that names the service, the IMAP and DAV rules apply, so that existing
+        // restrictions on mail and calendars also cover JMAP and ActiveSync.
+        if !has_own_rule(|directory, account| directory.groups(account)) {
             by(Service::Imap)?;
             by(Service::Dav)?;
         }
         // The web UI uses JMAP, so a user who is denied the web UI is also denied JMAP.
-        by(Service::Http)
+        if service == Service::Jmap { by(Service::Http) } else { Ok(()) }
     }
 
     fn check_service(
@@ -278,7 +278,7 @@ mod tests {
             };
             fake.change(Actor::System("test".into()), change).await.unwrap();
         }
-        use Service::{Http, Imap, Jmap, Ldap, Pop3};
+        use Service::{ActiveSync, Http, Imap, Jmap, Ldap, Pop3};
         let now = || AccessRules::load(&*fake, documents(&*fake));
         for (account, service, address, allowed) in [
             (clerk, Imap, "10.1.2.3", true),
@@ -292,6 +292,9 @@ mod tests {
             (clerk, Jmap, "10.1.2.3", true),
             (clerk, Jmap, "192.0.2.1", false),
             (traveller, Jmap, "192.0.2.1", true),
+            (clerk, ActiveSync, "10.1.2.3", true),
+            (clerk, ActiveSync, "192.0.2.1", false),
+            (traveller, ActiveSync, "192.0.2.1", true),
         ] {
             let got = now().check(&*fake, account, service, address.parse().unwrap());
             assert_eq!(got.is_ok(), allowed, "{service:?} {address}: {got:?}");

@@ -49,6 +49,7 @@ pub const APP_PASSWORD_SERVICES: &[Service] = &[
     Service::Http,
     Service::Dav,
     Service::Jmap,
+    Service::ActiveSync,
 ];
 
 /// The stored form of an app password.
@@ -212,7 +213,8 @@ impl AuthContext {
         let known = |word: &String| APP_PASSWORD_SERVICES.iter().any(|one| one.keyword() == word);
         if !services.iter().all(known) {
             return Err(invalid(
-                "the service of an app password must be imap, pop3, smtp, ldap or http",
+                "the service of an app password must be imap, pop3, smtp, ldap, http, dav, jmap \
+                 or activesync",
             ));
         }
         if self.app_documents(account).len() >= MAX_PER_ACCOUNT {

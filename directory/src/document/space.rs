@@ -146,6 +146,17 @@ document_spaces! {
     ScimToken: "scim token", "SCIM token", 16, Source;
     /// The attributes of a user or group as its SCIM client sent them. Key: account.
     ScimResource: "scim resource", "SCIM resource", 16, Account;
+    /// What an ActiveSync device has reported. Key: account id, then device id, 16 bytes each.
+    Device: "device", "device", 17, Account;
+    /// The synchronisation state of a device. Key: account id and device id, 16 bytes each, then a
+    /// suffix that the protocol defines.
+    DeviceSyncState: "device sync state", "device sync state", 17, Account;
+    /// An administrator's decision to allow or block a device. Key: as for [`Self::Device`].
+    DeviceAccess: "device access", "device access state", 17, Account;
+    /// A request to wipe a device. Key: as for [`Self::Device`].
+    DeviceWipe: "device wipe", "remote wipe request", 17, Account;
+    /// The ActiveSync options of one user. Key: account.
+    DeviceUser: "device user", "user's ActiveSync setting", 17, Account;
 }
 
 impl DocumentSpace {
@@ -158,6 +169,19 @@ impl DocumentSpace {
     /// the account.
     pub(crate) const fn is_keyed_by_account(self) -> bool {
         matches!(self.removed_with(), RemovedWith::Account)
+    }
+
+    /// Returns whether clients write these documents in normal operation. Such writes are frequent,
+    /// so they cause neither an audit entry nor a [`crate::DirectoryUpdate`].
+    pub(crate) const fn is_client_state(self) -> bool {
+        matches!(self, Self::Device | Self::DeviceSyncState)
+    }
+
+    /// Returns whether a write causes a generic audit entry. The device service writes its own
+    /// entries, which name the device and the action.
+    pub(crate) const fn is_audited(self) -> bool {
+        !self.is_client_state()
+            && !matches!(self, Self::DeviceAccess | Self::DeviceWipe | Self::DeviceUser)
     }
 
     /// Returns whether keys start with a source id, in which case the documents are removed with

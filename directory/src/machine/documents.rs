@@ -40,17 +40,12 @@ impl CommandContext<'_> {
                 let sql = "insert into document (space, key, value) values (?, ?, ?)
                            on conflict (space, key) do update set value = excluded.value";
                 self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?;
-                let owner = self.owner_suffix(space, &key)?;
-                self.audit(format!(
-                    "{} a {label}{owner}",
-                    if present { "changed" } else { "added" }
-                ));
+                self.audit_document(if present { "changed" } else { "added" }, space, &key)?;
             }
             None if present => {
                 let sql = "delete from document where space = ? and key = ?";
                 self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
-                let owner = self.owner_suffix(space, &key)?;
-                self.audit(format!("removed a {label}{owner}"));
+                self.audit_document("removed", space, &key)?;
                 if let (DocumentSpace::RetainedMailbox, Ok(id)) =
                     (space, uuid::Uuid::from_slice(&key))
                 {
@@ -60,6 +55,19 @@ impl CommandContext<'_> {
             None => return Ok(()),
         }
         self.effect.documents.insert((space, key));
+        Ok(())
+    }
+
+    fn audit_document(
+        &mut self,
+        verb: &str,
+        space: DocumentSpace,
+        key: &[u8],
+    ) -> CommandResult<()> {
+        if space.is_audited() {
+            let owner = self.owner_suffix(space, key)?;
+            self.audit(format!("{verb} a {}{owner}", space.label()));
+        }
         Ok(())
     }
 

@@ -107,7 +107,7 @@ pub(super) fn update_index(
     }
     let spaces: std::collections::BTreeSet<_> =
         effect.documents.iter().map(|(space, _)| *space).collect();
-    for space in spaces {
+    for space in spaces.into_iter().filter(|space| !space.is_client_state()) {
         shared.notify(DirectoryUpdate::Document(space));
     }
     Ok(())

@@ -75,6 +75,7 @@ pub(super) fn send_token(
     let request = match service {
         Service::Dav => "PROPFIND /dav/",
         Service::Jmap => "GET /jmap/session",
+        Service::ActiveSync => "OPTIONS /Microsoft-Server-ActiveSync",
         // In the API, Basic works on any request, while the other schemes have their own endpoint.
         _ if scheme == "Basic" => "GET /api/v1/session",
         _ => "GET /api/v1/session/negotiate",

@@ -44,13 +44,13 @@ pub fn login(
         Service::Pop3 => "pop3s",
         Service::Submission => "submissions",
         Service::Ldap => "ldaps",
-        Service::Http | Service::Dav | Service::Jmap => "https",
+        Service::Http | Service::Dav | Service::Jmap | Service::ActiveSync => "https",
     };
     let mut channel = TlsChannel::open(node.port(port), tls)?;
     let mut client = make(&channel)?;
     let outcome = match service {
         Service::Ldap => authenticate_ldap(&mut channel, mechanism, &mut *client),
-        Service::Http | Service::Dav | Service::Jmap => {
+        Service::Http | Service::Dav | Service::Jmap | Service::ActiveSync => {
             authenticate_http(&mut channel, service, mechanism, &mut *client)
         }
         _ => authenticate_line_based(&mut channel, service, mechanism, &mut *client),
