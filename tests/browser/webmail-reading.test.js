@@ -232,6 +232,11 @@ test("changes show before the node answers, go in order, and come back when it r
 });
 
 test("new mail is pushed, announced, and fetched as a change", async () => {
+  // The previous page may still be asking for changes.
+  await page.goto("about:blank");
+  // The page repeats the query for the list's IDs after it has connected. If that query found the new message before the
+  // change had arrived, the page would fetch its header, so the query waits until the message has been announced.
+  const releaseQueries = await hold(page, /^(?!.*Email\/get).*Email\/query/);
   const listening = page.waitForResponse((answer) => answer.request().postData()?.includes("Email/changes"));
   await anna.visit();
   await listening;
@@ -240,14 +245,16 @@ test("new mail is pushed, announced, and fetched as a change", async () => {
   const note = (request) => asked.push(request.postData() ?? "");
   page.on("request", note);
   await anna.put("inbox", { subject: "Fresh" });
-  await anna.row(/^unread, Carla Weiss, Fresh/).waitFor();
   await page.locator('[aria-live="polite"]', { hasText: "New message from Carla Weiss: Fresh" }).waitFor({ state: "attached" });
+  releaseQueries();
+  await anna.row(/^unread, Carla Weiss, Fresh/).waitFor();
   page.off("request", note);
   assert.ok(asked.some((body) => body.includes("Email/changes")));
   // what a neighbour of the cursor needs to be shown may be asked for at any time
   const forRows = asked.filter((body) => !body.includes('"trust"'));
   assert.deepEqual(forRows.filter((body) => body.includes(`"${known}"`) || body.includes('"resultOf":"0"')), []);
-  assert.equal(await page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);
+  // The counters and the changes are separate calls, so the counters can be one push behind.
+  await same(() => page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);
 });
 
 test("a long folder: search goes on when scrolled, all is selected, marked, dragged and brought back", async () => {
