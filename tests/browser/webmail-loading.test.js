@@ -6,7 +6,7 @@ import { gzipSync } from "node:zlib";
 
 import { finish, launch, need } from "./browser.js";
 import { ORDINARY } from "./letters.js";
-import { API, reader, until, URL } from "./reading.js";
+import { API, hold, reader, until, URL } from "./reading.js";
 
 /** KB after gzip. */
 const BUDGET = { script: 190, styles: 18, editor: 40, calendar: 80 };
@@ -128,8 +128,12 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
   const [id] = await chen.put("inbox", { subject: "Secret", isRead: true });
   await chen.visit();
   await until(() => page.evaluate(() => performance.getEntriesByType("resource").some(({ name }) => name.includes("/keep-"))));
-  await chen.context.clearCookies();
+  // The key is pressed before the session ends, because a background request can open the dialog, which then takes the key.
+  const release = await hold(page, /Email\/set/);
   await chen.keys("e");
+  await page.getByText("This folder is empty.").waitFor();
+  await chen.context.clearCookies();
+  release();
   const again = page.getByRole("dialog", { name: "Sign in again" });
   await again.getByLabel("Password", { exact: true }).fill(need("POSTHOUSE_PASSWORD"));
   assert.equal(await page.locator("main").evaluate((main) => getComputedStyle(main).opacity), "0");
