@@ -218,7 +218,8 @@ test("a message that arrives between a list and its headers is shown", async () 
     const request = route.request().postDataJSON();
     // An unknown state makes the page load the list again, and then the headers in a second request.
     for (const [method, args] of request.methodCalls) if (method === "Email/changes") args.sinceState = "unknown";
-    if (request.methodCalls[0][0] === "Email/get") {
+    // The preloading of a message also begins with Email/get, but it has no second call.
+    if (request.methodCalls[0][0] === "Email/get" && request.methodCalls[1]?.[0] === "Thread/get") {
       hasArrived = true;
       await anna.put("inbox", { subject: "In between" });
     }
