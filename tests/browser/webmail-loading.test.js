@@ -135,7 +135,10 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
   await chen.context.clearCookies();
   release();
   const again = page.getByRole("dialog", { name: "Sign in again" });
-  await again.getByLabel("Password", { exact: true }).fill(need("POSTHOUSE_PASSWORD"));
+  await again.waitFor();
+  // The dialog sets the focus in a timer, which runs before this one.
+  await page.evaluate(() => new Promise((resolve) => setTimeout(resolve)));
+  await again.getByLabel("Password", { exact: true }).and(page.locator(":focus")).fill(need("POSTHOUSE_PASSWORD"));
   assert.equal(await page.locator("main").evaluate((main) => getComputedStyle(main).opacity), "0");
   await chen.keys("Enter");
   await again.waitFor({ state: "detached" });

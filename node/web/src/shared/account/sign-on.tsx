@@ -78,7 +78,7 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
           <TextInput label={t("Name or address")} value={name} onChange={(e) => setName(e.currentTarget.value)}
             autoComplete="username" autoCapitalize="none" spellCheck={false} required withAsterisk={false} autoFocus={!props.name} />
           <PasswordInput label={t("Password")} value={password} onChange={(e) => setPassword(e.currentTarget.value)}
-            autoComplete="current-password" required withAsterisk={false} autoFocus={!!props.name} />
+            autoComplete="current-password" required withAsterisk={false} autoFocus={!!props.name} data-autofocus={props.name ? true : undefined} />
           {expired !== null && (
             <>
               <Alert color="yellow" variant="light" role="status" title={t("Your password has expired")}>{expired}</Alert>
