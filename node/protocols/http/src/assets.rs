@@ -105,7 +105,7 @@ impl WebUi {
 /// response.
 fn is_protocol_path(name: &str) -> bool {
     let first = name.split('/').next().unwrap_or_default().to_ascii_lowercase();
-    [".well-known", "autodiscover", "microsoft-server-activesync", "ews", "jmap"]
+    [".well-known", "autodiscover", "microsoft-server-activesync", "ews", "jmap", "freebusy"]
         .contains(&first.as_str())
 }
 

@@ -1,8 +1,9 @@
 //! Lets mail clients configure themselves from an address alone: autoconfig for Thunderbird and
-//! related clients, and Autodiscover for Outlook. The response is the same for every address, so it
-//! does not reveal which users exist. No password is required.
+//! related clients, and Autodiscover for Outlook and phones. The response is the same for every
+//! address, so it does not reveal which users exist. No password is required.
 
 mod autoconfig;
+mod mobilesync;
 mod settings;
 
 use std::sync::Arc;
@@ -65,28 +66,34 @@ fn email_address(element: &Element) -> Option<String> {
 }
 
 /// Handles Autodiscover V2, which returns the URL of one protocol. It cannot describe IMAP, so the
-/// only supported protocol is the XML form of Autodiscover.
+/// supported protocols are ActiveSync and the XML form of Autodiscover.
 async fn autodiscover_v2(State(settings): State<SettingsSource>, uri: Uri) -> Response {
-    let mut parameters = uri.query().unwrap_or_default().split('&');
-    if parameters.any(|parameter| parameter.eq_ignore_ascii_case("Protocol=AutodiscoverV1")) {
-        let url = format!("{}/autodiscover/autodiscover.xml", settings().public_url);
-        return Json(json!({ "Protocol": "AutodiscoverV1", "Url": url })).into_response();
+    let ClientSettings { public_url, activesync_url, .. } = settings();
+    let mut urls = vec![("AutodiscoverV1", format!("{public_url}/autodiscover/autodiscover.xml"))];
+    urls.extend(activesync_url.map(|url| ("ActiveSync", url)));
+    let is_requested = |protocol: &str| {
+        let wanted = format!("Protocol={protocol}");
+        uri.query().unwrap_or_default().split('&').any(|given| given.eq_ignore_ascii_case(&wanted))
+    };
+    if let Some((protocol, url)) = urls.iter().find(|(protocol, _)| is_requested(protocol)) {
+        return Json(json!({ "Protocol": protocol, "Url": url })).into_response();
     }
-    let message = "This server supports only the protocol AutodiscoverV1.";
+    let message = match urls.len() {
+        1 => "This server supports only the protocol AutodiscoverV1.",
+        _ => "This server supports only the protocols ActiveSync and AutodiscoverV1.",
+    };
     let error = json!({ "ErrorCode": "InvalidProtocol", "ErrorMessage": message });
     (StatusCode::BAD_REQUEST, Json(error)).into_response()
 }
 
 async fn autodiscover(State(settings): State<SettingsSource>, request_body: Bytes) -> Response {
     let request_body = String::from_utf8_lossy(&request_body);
-    if request_body.contains("mobilesync") {
-        // ActiveSync is not supported. A device that gets this error tries IMAP.
-        let text = "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<Autodiscover xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006\">\
-             <Response><Error Time=\"00:00:00\" Id=\"0\"><ErrorCode>601</ErrorCode><Message>Provider is not available</Message><DebugData/></Error></Response></Autodiscover>\n";
-        return (XML, text).into_response();
-    }
     let address = Element::parse_lenient(&request_body).ok().as_ref().and_then(email_address);
     let address = address.filter(|address| !address.contains(['"', '>'])).unwrap_or_default();
+    if request_body.contains("mobilesync") {
+        let text = mobilesync::response(&address, settings().activesync_url.as_deref());
+        return (XML, text).into_response();
+    }
     let address = escape_html(&address);
     let host = escape_html(&settings().host);
     // Autodiscover cannot name Kerberos for these protocols. `SPA` would make Outlook use NTLM and
@@ -116,8 +123,15 @@ mod tests {
 
     use super::*;
 
+    const ENDPOINT: &str = "https://mail.example.test/Microsoft-Server-ActiveSync";
+
     async fn send(method: &str, path: &str, body: &str) -> String {
-        let settings = || ClientSettings {
+        send_with(None, method, path, body).await
+    }
+
+    async fn send_with(url: Option<&'static str>, method: &str, path: &str, body: &str) -> String {
+        let settings = move || ClientSettings {
+            activesync_url: url.map(str::to_owned),
             host: "mail.example.test".to_owned(),
             public_url: "https://mail.example.test".to_owned(),
             kerberos: Vec::new(),
@@ -156,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn json_autodiscover_refers_only_to_the_xml_form() {
+    async fn json_autodiscover_refers_only_to_the_xml_form_without_activesync() {
         let path = "/autodiscover/autodiscover.json/v1.0/anna@example.test?Protocol=AutodiscoverV1";
         let text = send("GET", path, "").await;
         let url = r#""Url":"https://mail.example.test/autodiscover/autodiscover.xml""#;
@@ -164,6 +178,33 @@ mod tests {
         let path = "/autodiscover/autodiscover.json?Email=anna@example.test&Protocol=ActiveSync";
         let text = send("GET", path, "").await;
         assert!(text.starts_with("400") && text.contains("InvalidProtocol"), "{text}");
+    }
+
+    #[tokio::test]
+    async fn phones_discover_activesync_in_xml_and_json() {
+        let schema = "http://schemas.microsoft.com/exchange/autodiscover/mobilesync";
+        let request_body = format!(
+            "<Autodiscover xmlns='{schema}/requestschema/2006'><Request>\
+             <EMailAddress>r&amp;d@example.test</EMailAddress>\
+             <AcceptableResponseSchema>{schema}/responseschema/2006</AcceptableResponseSchema>\
+             </Request></Autodiscover>"
+        );
+        let path = "/Autodiscover/Autodiscover.xml";
+        let text = send_with(Some(ENDPOINT), "POST", path, &request_body).await;
+        let root = Element::parse_lenient(text.strip_prefix("200 OK ").unwrap()).unwrap();
+        assert_eq!(email_address(&root).as_deref(), Some("r&d@example.test"));
+        assert!(text.contains(&format!("<Response xmlns=\"{schema}/responseschema/2006\">")));
+        assert!(text.contains(&format!("<Type>MobileSync</Type><Url>{ENDPOINT}</Url>")), "{text}");
+        for path in [
+            "/autodiscover/autodiscover.json?Email=anna@example.test&Protocol=ActiveSync",
+            "/autodiscover/autodiscover.json/v1.0/nobody@example.test?protocol=activesync",
+        ] {
+            let expected = json!({ "Protocol": "ActiveSync", "Url": ENDPOINT });
+            let text = send_with(Some(ENDPOINT), "GET", path, "").await;
+            assert_eq!(text, format!("200 OK {expected}"));
+        }
+        let path = "/autodiscover/autodiscover.json?Protocol=EWS";
+        assert!(send_with(Some(ENDPOINT), "GET", path, "").await.starts_with("400"));
     }
 
     #[tokio::test]

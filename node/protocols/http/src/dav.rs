@@ -4,31 +4,25 @@
 use axum::{
     Router,
     extract::{Request, State},
-    http::{StatusCode, Uri, header},
+    http::Uri,
     middleware::{Next, from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
 };
-use posthouse_auth::{Authenticator, Identity, Service};
-use posthouse_directory::{Directory, key};
+use posthouse_auth::{Authenticator, Service};
+use posthouse_directory::Directory;
 use tower::ServiceExt;
-use tower_http::{compression::CompressionLayer, timeout::RequestBodyTimeoutLayer};
+use tower_http::compression::CompressionLayer;
 
-use crate::{
-    Peer, UPLOAD_READ_TIMEOUT, headers,
-    login::{BASIC_CHALLENGE, audit_actor, basic_credentials, verify_basic},
-    negotiate::with_negotiate,
-};
+use crate::{headers, protocol_auth::ProtocolAuth};
 
 /// The path to which DAV requests for the root are rewritten.
 const DAV_ROOT: &str = "/dav/";
 
 /// Merges the DAV routes with the web UI. A request to `dav` carries a
-/// [`Identity`] if Basic, Negotiate or NTLM has authenticated it.
+/// [`posthouse_auth::Identity`] if Basic, Negotiate or NTLM has authenticated it.
 pub fn with_dav(web_ui: Router, dav: Router, auth: Authenticator, directory: Directory) -> Router {
-    let dav = dav.layer(from_fn_with_state((auth.clone(), directory), authenticate));
-    // Browsers are not excluded, because Thunderbird sends the same headers as a browser.
-    let dav = with_negotiate(dav, auth, Service::Dav, |_| true)
-        .layer(RequestBodyTimeoutLayer::new(UPLOAD_READ_TIMEOUT))
+    let dav = ProtocolAuth { auth, directory, service: Service::Dav, audit_name: "DAV" }
+        .protect(dav)
         .layer(CompressionLayer::new())
         .layer(from_fn(headers::add));
     web_ui.merge(dav.clone()).layer(from_fn_with_state(dav, rewrite_root_requests))
@@ -51,27 +45,4 @@ async fn rewrite_root_requests(
     let original_uri = std::mem::replace(request.uri_mut(), Uri::from_static(DAV_ROOT));
     request.extensions_mut().insert(original_uri);
     dav.oneshot(request).await.into_response()
-}
-
-async fn authenticate(
-    State((auth, directory)): State<(Authenticator, Directory)>,
-    peer: Peer,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    if let Some(token) = basic_credentials(request.headers()) {
-        let Some(identity) = verify_basic(&auth, peer.origin_for(Service::Dav), &token).await
-        else {
-            return (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, BASIC_CHALLENGE)])
-                .into_response();
-        };
-        request.extensions_mut().insert(identity);
-    }
-    let Some(identity) = request.extensions().get::<Identity>() else {
-        return next.run(request).await;
-    };
-    peer.mark_authenticated(identity.account.id, directory.integer(key::SESSIONS_PER_ADDRESS));
-    let person = identity.proxy_user.as_ref().unwrap_or(&identity.account);
-    let actor = audit_actor(&directory, Some(person), "DAV", (Some(&peer), request.headers()));
-    actor.scope(next.run(request)).await
 }

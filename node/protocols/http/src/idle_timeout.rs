@@ -4,10 +4,12 @@ use std::{
     future::Future,
     io,
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     time::{Instant, Sleep, sleep},
@@ -20,9 +22,45 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// start. It also catches an HTTP/2 client that has vanished or never sends its preface.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(150);
 
+/// The long polls of one connection. The connection is not idle while one of them is running.
+#[derive(Clone, Default)]
+pub(crate) struct LongPolls(Arc<Mutex<LongPollState>>);
+
+#[derive(Default)]
+struct LongPollState {
+    running: usize,
+    /// The idle time counts from the end of a poll, because its response is written later.
+    last_ended: Option<Instant>,
+}
+
+/// Suspends the idle timeout of a connection until it is dropped.
+pub(crate) struct LongPoll(LongPolls);
+
+impl LongPolls {
+    pub(crate) fn start(&self) -> LongPoll {
+        self.0.lock().running += 1;
+        LongPoll(self.clone())
+    }
+
+    /// Returns the last time at which a poll was running.
+    fn last_active(&self) -> Option<Instant> {
+        let state = self.0.lock();
+        if state.running > 0 { Some(Instant::now()) } else { state.last_ended }
+    }
+}
+
+impl Drop for LongPoll {
+    fn drop(&mut self) {
+        let mut state = self.0.0.lock();
+        state.running -= 1;
+        state.last_ended = Some(Instant::now());
+    }
+}
+
 /// A stream whose reads fail after [`IDLE_TIMEOUT`] and whose writes fail after [`WRITE_TIMEOUT`].
 pub(crate) struct TimeoutStream<S> {
     stream: S,
+    long_polls: LongPolls,
     last_progress: Instant,
     idle_timer: Pin<Box<Sleep>>,
     write_timer: Pin<Box<Sleep>>,
@@ -30,9 +68,10 @@ pub(crate) struct TimeoutStream<S> {
 }
 
 impl<S> TimeoutStream<S> {
-    pub(crate) fn new(stream: S) -> Self {
+    pub(crate) fn new(stream: S, long_polls: LongPolls) -> Self {
         Self {
             stream,
+            long_polls,
             last_progress: Instant::now(),
             idle_timer: Box::pin(sleep(IDLE_TIMEOUT)),
             write_timer: Box::pin(sleep(WRITE_TIMEOUT)),
@@ -50,7 +89,8 @@ impl<S> TimeoutStream<S> {
             return result;
         }
         while self.idle_timer.as_mut().poll(cx).is_ready() {
-            let due = self.last_progress + IDLE_TIMEOUT;
+            let polled = self.long_polls.last_active().unwrap_or(self.last_progress);
+            let due = self.last_progress.max(polled) + IDLE_TIMEOUT;
             if due <= Instant::now() {
                 return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
             }
@@ -136,7 +176,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn write_times_out_when_the_client_does_not_read() {
         let (ours, _theirs) = tokio::io::duplex(16);
-        let mut stream = TimeoutStream::new(ours);
+        let mut stream = TimeoutStream::new(ours, LongPolls::default());
         let before = Instant::now();
         let error = stream.write_all(&[0; 64]).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
@@ -146,7 +186,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn read_times_out_only_when_the_client_stays_idle() {
         let (ours, mut theirs) = tokio::io::duplex(16);
-        let mut stream = TimeoutStream::new(ours);
+        let mut stream = TimeoutStream::new(ours, LongPolls::default());
         let before = Instant::now();
         let mut byte = [0];
         for _ in 0..3 {
@@ -162,5 +202,22 @@ mod tests {
         let error = stream.read_exact(&mut byte).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         assert!(silent.elapsed() >= IDLE_TIMEOUT && silent.elapsed() < 2 * IDLE_TIMEOUT);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_time_counts_from_the_end_of_the_last_long_poll() {
+        let (ours, _theirs) = tokio::io::duplex(16);
+        let long_polls = LongPolls::default();
+        let mut stream = TimeoutStream::new(ours, long_polls.clone());
+        let (first, second) = (long_polls.start(), long_polls.start());
+        let (before, heartbeat) = (Instant::now(), Duration::from_secs(3540));
+        let wait = async {
+            drop(first);
+            sleep(heartbeat).await;
+            drop(second);
+        };
+        let (read, ()) = tokio::join!(stream.read_u8(), wait);
+        assert_eq!(read.unwrap_err().kind(), io::ErrorKind::TimedOut);
+        assert_eq!(before.elapsed().as_secs(), (heartbeat + IDLE_TIMEOUT).as_secs());
     }
 }

@@ -2,14 +2,17 @@
 //!
 //! [`serve()`] serves any router on a socket with TLS, and attaches a [`Peer`] to each request.
 //! [`WebUi`] serves the files that the binary embeds. Protocols that run over HTTP authenticate
-//! with [`login`] and [`negotiate`], and are mounted as in [`with_dav`]. Autodiscover, the MTA-STS
-//! policy, the KDC proxy and Apple configuration profiles ([`profile`]) are implemented here.
+//! with [`login`] and [`negotiate`], and are mounted as in [`with_dav`] and [`with_activesync`].
+//! Autodiscover, the MTA-STS policy, the KDC proxy, the Internet free/busy URL ([`free_busy`]), Apple
+//! configuration profiles ([`profile`]) and Outlook's set-up files ([`outlook`]) are implemented here.
 #![forbid(unsafe_code)]
 
+mod activesync;
 mod assets;
 mod autodiscover;
 mod dav;
 mod forwarded;
+pub mod free_busy;
 pub mod headers;
 mod idle_timeout;
 mod kdc_proxy;
@@ -17,12 +20,15 @@ mod layers;
 pub mod login;
 mod mta_sts;
 pub mod negotiate;
+pub mod outlook;
 mod peer;
 pub mod profile;
+mod protocol_auth;
 mod redirect;
 mod serve;
 mod ui_routing;
 
+pub use activesync::with_activesync;
 pub use assets::{StaticFile, WebUi};
 pub use autodiscover::{ClientSettings, autodiscover_router};
 pub use dav::with_dav;

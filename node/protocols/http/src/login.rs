@@ -3,7 +3,7 @@
 
 use axum::http::{HeaderMap, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{Authenticator, Identity, LoginOrigin, Step};
+use posthouse_auth::{AuthError, Authenticator, Identity, LoginOrigin, Step};
 use posthouse_directory::{Account, Directory};
 use zeroize::Zeroizing;
 
@@ -18,18 +18,28 @@ pub fn basic_credentials(headers: &HeaderMap) -> Option<String> {
     scheme.eq_ignore_ascii_case("basic").then(|| token.trim().to_owned())
 }
 
-/// Decodes Basic credentials. iPhones encode the `@` in a user name as `%40`.
-fn decode_credentials(token: &str) -> Zeroizing<Vec<u8>> {
-    let decoded = Zeroizing::new(STANDARD.decode(token).unwrap_or_default());
-    let end = decoded.iter().position(|byte| *byte == b':').unwrap_or(0);
-    let (name, rest) = decoded.split_at(end);
-    match std::str::from_utf8(name) {
-        Ok(name) if name.contains("%40") && !name.contains('@') => {
-            let name = name.replace("%40", "@");
-            Zeroizing::new([name.as_bytes(), rest].concat())
-        }
-        _ => decoded,
-    }
+/// Decodes Basic credentials into `name:password`. Outlook encodes them in ISO 8859-1, and iPhones
+/// encode the `@` in a user name as `%40`.
+pub(crate) fn decode_credentials(token: &str) -> Zeroizing<String> {
+    let bytes = Zeroizing::new(STANDARD.decode(token).unwrap_or_default());
+    let text: Zeroizing<String> = Zeroizing::new(match std::str::from_utf8(&bytes) {
+        Ok(text) => text.to_owned(),
+        Err(_) => bytes.iter().copied().map(char::from).collect(),
+    });
+    replace_name(text, |name| {
+        (name.contains("%40") && !name.contains('@')).then(|| name.replace("%40", "@"))
+    })
+}
+
+/// Replaces the name in `name:password` if `replacement` returns another one.
+pub(crate) fn replace_name(
+    credentials: Zeroizing<String>,
+    replacement: impl FnOnce(&str) -> Option<String>,
+) -> Zeroizing<String> {
+    let replaced = credentials.split_once(':').and_then(|(name, password)| {
+        Some(Zeroizing::new([&replacement(name)?, password].join(":")))
+    });
+    replaced.unwrap_or(credentials)
 }
 
 /// Returns the user whom the encoded Basic credentials identify, or `None` if they are rejected.
@@ -38,10 +48,19 @@ pub async fn verify_basic(
     origin: LoginOrigin,
     token: &str,
 ) -> Option<Identity> {
-    let mut exchange = auth.start("Basic", origin).ok()?;
-    match exchange.step(&decode_credentials(token)).await {
-        Step::Done { identity, .. } => Some(identity),
-        _ => None,
+    verify_credentials(auth, origin, &decode_credentials(token)).await.ok()
+}
+
+/// Verifies `name:password`. The authenticator caches a success for a minute.
+pub(crate) async fn verify_credentials(
+    auth: &Authenticator,
+    origin: LoginOrigin,
+    credentials: &str,
+) -> Result<Identity, AuthError> {
+    match auth.start("Basic", origin)?.step(credentials.as_bytes()).await {
+        Step::Done { identity, .. } => Ok(identity),
+        Step::Failed(reason) => Err(reason),
+        Step::Challenge(_) => Err(AuthError::Malformed("the credentials are empty".to_owned())),
     }
 }
 
@@ -64,5 +83,23 @@ pub fn audit_actor(
         user_agent: user_agent.unwrap_or_default().to_owned(),
         address: peer.map(|peer| peer.address().to_string()).unwrap_or_default(),
         copied_to: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn credentials_are_utf_8_or_iso_8859_1() {
+        for (sent, expected) in [
+            ("zoë:grün".as_bytes(), "zoë:grün"),
+            (b"zo\xeb:gr\xfcn", "zoë:grün"),
+            (b"anna%40example.test:a%40b:c", "anna@example.test:a%40b:c"),
+            (b"a%40b@example.test:x", "a%40b@example.test:x"),
+            (b"anna", "anna"),
+        ] {
+            assert_eq!(*decode_credentials(&STANDARD.encode(sent)), expected);
+        }
     }
 }

@@ -184,7 +184,8 @@ fn is_first_token(token: &[u8]) -> bool {
 pub(crate) fn may_have_large_token(path: &str, headers: &HeaderMap) -> bool {
     const PATHS: [&str; 5] =
         ["/", "/principals", "/principals/", "/.well-known/jmap", "/api/v1/session/negotiate"];
-    const FIRST_SEGMENTS: [&str; 3] = ["dav", "jmap", "autodiscover"];
+    const FIRST_SEGMENTS: [&str; 4] =
+        ["dav", "jmap", "autodiscover", crate::activesync::PATH_SEGMENT];
     let first_segment = path.split('/').nth(1).unwrap_or_default();
     encoded_token(headers).is_some()
         && (PATHS.contains(&path)

@@ -12,7 +12,7 @@ use posthouse_auth::{ConnectionPermit, LoginOrigin, Service, TlsSessionInfo};
 use posthouse_directory::AccountId;
 use posthouse_net::{Endpoints, Route};
 
-use crate::negotiate::Negotiation;
+use crate::{idle_timeout::LongPolls, negotiate::Negotiation};
 
 /// The kind of proxy through which a request arrived.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,11 +37,14 @@ pub struct Peer {
     /// The connection's permit from the connection limiter.
     permit: Option<Arc<Mutex<ConnectionPermit>>>,
     proxy: Option<Proxy>,
+    /// The requests that keep the connection open although it is silent.
+    pub(crate) long_polls: LongPolls,
 }
 
 impl Peer {
     pub fn new(remote: SocketAddr, local: SocketAddr, tls: Option<TlsSessionInfo>) -> Self {
-        Self { remote, local, tls, negotiation: Arc::default(), permit: None, proxy: None }
+        let (negotiation, long_polls) = Default::default();
+        Self { remote, local, tls, negotiation, permit: None, proxy: None, long_polls }
     }
 
     /// Describes an accepted connection, which holds `permit` from the connection limiter.
@@ -56,10 +59,11 @@ impl Peer {
 
     /// Describes one request that a reverse proxy has forwarded for `client`. The connection is the
     /// proxy's and serves many clients, so the request gets nothing that belongs to it: no
-    /// negotiation, channel binding, client certificate or permit.
+    /// negotiation, channel binding, client certificate or permit. A long poll still keeps it open.
     pub fn forwarded_for(&self, client: SocketAddr) -> Self {
         let tls = self.tls.as_ref().map(|_| TlsSessionInfo::default());
-        Self { proxy: Some(Proxy::Http), ..Self::new(client, self.local, tls) }
+        let long_polls = self.long_polls.clone();
+        Self { proxy: Some(Proxy::Http), long_polls, ..Self::new(client, self.local, tls) }
     }
 
     /// Returns whether a trusted reverse proxy forwarded the request. An authentication exchange

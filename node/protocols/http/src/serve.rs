@@ -153,6 +153,7 @@ impl Connection {
     ) {
         let (endpoints, is_reverse_proxy) = (self.endpoints, self.is_reverse_proxy.clone());
         let peer = Peer::from_connection(endpoints, tls, self.permit.clone());
+        let stream = TimeoutStream::new(stream, peer.long_polls.clone());
         let service = self.router.clone().map_request(move |request: Request<Incoming>| {
             let mut request = request.map(Body::new);
             let client = forwarded_client(endpoints, request.headers(), &*is_reverse_proxy);
@@ -161,10 +162,8 @@ impl Connection {
             request
         });
         let builder = builder();
-        let connection = builder.serve_connection(
-            TokioIo::new(TimeoutStream::new(stream)),
-            TowerToHyperService::new(service),
-        );
+        let connection =
+            builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
         tokio::pin!(connection);
         let result = tokio::select! {
             result = connection.as_mut() => result,
@@ -218,4 +217,95 @@ fn builder() -> auto::Builder<TokioExecutor> {
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT);
     builder
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use axum::{extract::State, routing::post};
+    use hyper::client::conn::{http1, http2};
+    use posthouse_net::Route;
+    use tokio::{
+        sync::mpsc,
+        task::JoinHandle,
+        time::{Instant, sleep},
+    };
+
+    use super::*;
+
+    const HEARTBEAT: Duration = Duration::from_secs(3540);
+
+    /// A request to a handler that waits for [`HEARTBEAT`].
+    struct Waiting {
+        response: JoinHandle<hyper::Result<Response<Incoming>>>,
+        client_connection: JoinHandle<hyper::Result<()>>,
+        /// Is cancelled when the handler ends or is dropped.
+        handler_ended: CancellationToken,
+    }
+
+    async fn wait(
+        State(started): State<mpsc::Sender<CancellationToken>>,
+        peer: Peer,
+        body: String,
+    ) {
+        let _poll = (body == "long poll").then(|| peer.long_polls.start());
+        let ended = CancellationToken::new();
+        let _guard = ended.clone().drop_guard();
+        started.send(ended).await.unwrap();
+        sleep(HEARTBEAT).await;
+    }
+
+    async fn send(version: Version, is_proxied: bool, body: &'static str) -> Waiting {
+        let (started, mut handlers) = mpsc::channel(1);
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 443));
+        let permit = ConnectionLimiter::new().try_acquire(address.ip(), 1, 1).unwrap();
+        let connection = Connection {
+            endpoints: Endpoints { remote: address, local: address, route: Route::Direct },
+            is_reverse_proxy: Arc::new(move |from| is_proxied && from == address.ip()),
+            tls: None,
+            router: Router::new().route("/", post(wait)).with_state(started),
+            stop: CancellationToken::new(),
+            permit: Arc::new(Mutex::new(permit)),
+        };
+        let (ours, theirs) = tokio::io::duplex(1 << 16);
+        tokio::spawn(async move { connection.serve_http(ours, None).await });
+        let request = Request::post("http://x/").header("x-forwarded-for", "192.0.2.7");
+        let (request, stream) = (request.body(Body::from(body)).unwrap(), TokioIo::new(theirs));
+        let (response, client_connection) = if version == Version::HTTP_2 {
+            let (mut sender, client) =
+                http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+            (tokio::spawn(async move { sender.send_request(request).await }), tokio::spawn(client))
+        } else {
+            let (mut sender, client) = http1::handshake(stream).await.unwrap();
+            (tokio::spawn(async move { sender.send_request(request).await }), tokio::spawn(client))
+        };
+        Waiting { response, client_connection, handler_ended: handlers.recv().await.unwrap() }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_long_poll_outlasts_the_idle_timeout() {
+        for version in [Version::HTTP_11, Version::HTTP_2] {
+            for is_proxied in [false, true] {
+                let response = send(version, is_proxied, "long poll").await.response;
+                assert_eq!(response.await.unwrap().unwrap().status(), StatusCode::OK);
+            }
+            let response = send(version, false, "other").await.response;
+            assert!(response.await.unwrap().is_err(), "{version:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn long_poll_is_dropped_when_its_client_leaves() {
+        for version in [Version::HTTP_11, Version::HTTP_2] {
+            let waiting = send(version, false, "long poll").await;
+            sleep(HEARTBEAT / 2).await;
+            assert!(!waiting.handler_ended.is_cancelled(), "{version:?}");
+            let left = Instant::now();
+            waiting.client_connection.abort();
+            waiting.response.abort();
+            waiting.handler_ended.cancelled().await;
+            assert!(left.elapsed() < Duration::from_secs(1), "{version:?}");
+        }
+    }
 }

@@ -17,6 +17,8 @@ pub struct ClientSettings {
     pub kerberos: Vec<Service>,
     /// Whether Kerberos is listed before the password.
     pub prefers_kerberos: bool,
+    /// The URL of the ActiveSync endpoint, or `None` while ActiveSync is disabled.
+    pub activesync_url: Option<String>,
 }
 
 impl ClientSettings {
@@ -38,6 +40,9 @@ impl ClientSettings {
             .filter(|service| is_offered && membership.accepts_tickets_for(*service, &host))
             .collect();
         let public_url = directory.public_url(node_host, https_port);
-        Self { host, public_url, kerberos, prefers_kerberos: position == "first" }
+        let activesync_url = directory
+            .flag(key::ACTIVESYNC_ENABLED)
+            .then(|| format!("{public_url}/{}", crate::activesync::PATH_SEGMENT));
+        Self { host, public_url, kerberos, prefers_kerberos: position == "first", activesync_url }
     }
 }

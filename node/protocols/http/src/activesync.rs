@@ -1,0 +1,71 @@
+//! Serves Exchange ActiveSync on the same listener. This module authenticates requests and keeps
+//! their connections open, and the ActiveSync router authorises them.
+
+use axum::{
+    Router,
+    extract::{Request, State},
+    http::{StatusCode, Uri},
+    middleware::{Next, from_fn, from_fn_with_state},
+    response::{IntoResponse, Response},
+};
+use posthouse_auth::{Authenticator, Identity, Service};
+use posthouse_directory::Directory;
+use tower::ServiceExt;
+
+use crate::{Peer, headers, protocol_auth::ProtocolAuth, with_response_layers};
+
+/// The first segment of the endpoint's path (MS-ASHTTP §2.2.1.1.1).
+pub(crate) const PATH_SEGMENT: &str = "Microsoft-Server-ActiveSync";
+
+/// Adds the ActiveSync endpoint to `others`, outside their body limit and response timeout.
+///
+/// A request reaches `activesync` with the path `/Microsoft-Server-ActiveSync` and with the client's
+/// [`std::net::IpAddr`] as an extension. It also carries an [`Identity`] if it is authenticated.
+pub fn with_activesync(
+    others: Router,
+    activesync: Router,
+    auth: Authenticator,
+    directory: Directory,
+) -> Router {
+    let protocol =
+        ProtocolAuth { auth, directory, service: Service::ActiveSync, audit_name: "ActiveSync" };
+    let activesync = protocol.protect(activesync.layer(from_fn(run_as_long_poll)));
+    others.layer(from_fn_with_state(with_response_layers(activesync), dispatch))
+}
+
+/// Passes requests for the endpoint to its router. Clients vary the letter case of the path, and
+/// some append a slash or `/default.eas`.
+async fn dispatch(State(activesync): State<Router>, mut request: Request, next: Next) -> Response {
+    let first_segment = request.uri().path().split('/').nth(1).unwrap_or_default();
+    if !first_segment.eq_ignore_ascii_case(PATH_SEGMENT) {
+        return next.run(request).await;
+    }
+    // A browser adds cached Basic credentials to a POST that another site triggers. That site cannot
+    // add the version header, which distinguishes the requests of a Thunderbird add-on.
+    if headers::has_foreign_origin(request.uri(), request.headers())
+        && !request.headers().contains_key("ms-asprotocolversion")
+        && request.method() != "OPTIONS"
+    {
+        return (StatusCode::FORBIDDEN, "cross-origin requests are not allowed\n").into_response();
+    }
+    let Some(uri) = with_canonical_path(request.uri()) else {
+        return StatusCode::BAD_REQUEST.into_response();
+    };
+    *request.uri_mut() = uri;
+    activesync.oneshot(request).await.into_response()
+}
+
+fn with_canonical_path(uri: &Uri) -> Option<Uri> {
+    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(format!("/{PATH_SEGMENT}{query}").parse().ok()?);
+    Uri::from_parts(parts).ok()
+}
+
+/// Suspends the idle timeout while an authenticated request runs, because a Ping is silent for up
+/// to 59 minutes.
+async fn run_as_long_poll(peer: Peer, mut request: Request, next: Next) -> Response {
+    let _poll = request.extensions().get::<Identity>().is_some().then(|| peer.long_polls.start());
+    request.extensions_mut().insert(peer.address());
+    next.run(request).await
+}
