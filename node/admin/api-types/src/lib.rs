@@ -32,6 +32,7 @@ mod mail_rules;
 mod mapping;
 mod migrations;
 mod networks;
+mod outlook;
 mod proxy_auth;
 mod queue;
 mod recoverable_items;
@@ -124,6 +125,7 @@ pub use migrations::{
     MigrationUsersInput,
 };
 pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
+pub use outlook::{ClientSetupView, DEFAULT_OUTLOOK_PROFILE_PATH, FreeBusyView};
 pub use proxy_auth::{ProxyInput, ProxyView};
 pub use queue::{
     QueueAction, QueueBatch, QueueBatchResult, QueueEntry, QueueMatch, QueueMatches, QueueRecipient,

@@ -45,6 +45,7 @@ mod negotiate;
 mod networks;
 mod oidc_login;
 mod oidc_provider;
+mod outlook;
 mod passkeys;
 mod photos;
 mod proxy_auth;

@@ -9,9 +9,9 @@ use posthouse_datadir::notice::SetupNotice;
 use crate::{
     CliSession, alerts, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
     connections, contacts, demo, directory, domains, etrn, export, floating_address, groups, log,
-    mail, migration, networks_and_times, queue, recover, recoverable_items, relay, resolve,
-    resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing, sources,
-    status, stores, support_bundle, templates, users,
+    mail, migration, networks_and_times, outlook, queue, recover, recoverable_items, relay,
+    resolve, resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing,
+    sources, status, stores, support_bundle, templates, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -136,6 +136,9 @@ pub enum ApiCommand {
     /// Configure the appearance of webmail and the features that users may use.
     #[command(subcommand)]
     Appearance(appearance::AppearanceCommand),
+    /// Set up classic Outlook with IMAP: Group Policy files and the Internet free/busy URL.
+    #[command(subcommand)]
+    Outlook(outlook::OutlookCommand),
     /// Manage cluster-wide settings.
     #[command(subcommand)]
     Setting(settings::SettingCommand),
@@ -209,6 +212,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Rules(command) => mail::rules(&session()?, command).await,
         ApiCommand::Script(command) => mail::script(&session()?, command).await,
         ApiCommand::Migration(command) => migration::migration(&session()?, command).await,
+        ApiCommand::Outlook(command) => outlook::outlook(&session()?, command).await,
         ApiCommand::Pickup(command) => etrn::etrn(&session()?, command).await,
         ApiCommand::Network(command) => networks_and_times::network(&session()?, command).await,
         ApiCommand::Time(command) => networks_and_times::time(&session()?, command).await,

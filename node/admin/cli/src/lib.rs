@@ -54,6 +54,7 @@ mod lookup;
 mod mail;
 mod migration;
 mod networks_and_times;
+mod outlook;
 mod output;
 mod passwords;
 mod prompt;

@@ -8,6 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_macros::operation;
+use posthouse_directory::{Account, key};
 use posthouse_http::profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign};
 use posthouse_mime::utc;
 
@@ -23,14 +24,49 @@ async fn apple_profile(
     caller: Caller,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let host = context.directory.host_for_clients(certified_host(&context, &headers));
-    let (dav_host, https) = context.public_origin().unwrap_or_else(|| (host.clone(), 443));
+    signed_profile(&context, &caller, &headers, |profile| profile.plist())
+}
+
+/// Returns a configuration profile for iPhone and iPad that sets up the caller's mailbox as an
+/// Exchange ActiveSync account. It contains no password, and replaces the profile with IMAP if that
+/// is installed. The status is 404 while ActiveSync is disabled.
+#[operation(GET "/session/apple-profile/activesync", Authenticated, tag = "session",
+    responses((status = 200, content_type = "application/x-apple-aspen-config", body = Vec<u8>)))]
+async fn apple_activesync_profile(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    if !context.directory.flag(key::ACTIVESYNC_ENABLED) {
+        return Err(Problem::not_found("ActiveSync profile")
+            .remedy("Ask your administrator to enable ActiveSync."));
+    }
+    signed_profile(&context, &caller, &headers, |profile| profile.activesync_plist())
+}
+
+/// Returns the caller's account and its primary address.
+pub(super) fn own_mailbox<'a>(
+    context: &HttpContext,
+    caller: &'a Caller,
+) -> Result<(&'a Account, String), Problem> {
     let account = caller.account.as_deref();
     let account = account.ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
     let address = context.directory.address_of(account).ok_or_else(|| {
         Problem::invalid("mail", "you have no mail address")
             .remedy("Ask your administrator for one.")
     })?;
+    Ok((account, address))
+}
+
+fn signed_profile(
+    context: &HttpContext,
+    caller: &Caller,
+    headers: &HeaderMap,
+    render: fn(&AppleProfile<'_>) -> String,
+) -> Result<Response, Problem> {
+    let host = context.directory.host_for_clients(certified_host(context, headers));
+    let (dav_host, https) = context.public_origin().unwrap_or_else(|| (host.clone(), 443));
+    let (account, address) = own_mailbox(context, caller)?;
     let domain = context.directory.domains().into_iter().find(|one| one.id == account.domain);
     let domain = domain.map(|domain| domain.name.clone()).unwrap_or_default();
     let name = &account.display_name;
@@ -45,9 +81,9 @@ async fn apple_profile(
         ldap: true,
         dav: "/dav/",
         ports: Ports { https, ..Ports::default() },
-        ca: internal_ca(&context),
+        ca: internal_ca(context),
     };
-    let plist = profile.plist().into_bytes();
+    let plist = render(&profile).into_bytes();
     let at = utc::date_time(context.env.clock.now().seconds()).unwrap_or(utc::EPOCH);
     let signed = context.tls.keys().iter().map(|key| sign(&plist, key, at)).find(|signed| {
         // If devices do not support this key type, try signing with the next certificate.
@@ -71,7 +107,7 @@ async fn apple_profile(
 
 /// Returns the host name of the request if the certificate covers it, and otherwise this node's own
 /// name. Without a client host name, this keeps a profile working after this node is removed.
-fn certified_host<'a>(context: &'a HttpContext, headers: &'a HeaderMap) -> &'a str {
+pub(super) fn certified_host<'a>(context: &'a HttpContext, headers: &'a HeaderMap) -> &'a str {
     let requested_host =
         headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let requested_host = requested_host.split(':').next().unwrap_or_default();

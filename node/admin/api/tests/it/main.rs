@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod access;
+mod activesync_login;
 mod admin_networks;
 mod administration;
 mod alerts;
@@ -13,6 +14,7 @@ mod connections;
 mod devices;
 mod domain_isolation;
 mod mail_settings;
+mod outlook;
 mod relay;
 mod session;
 mod sharing;
