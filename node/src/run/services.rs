@@ -68,7 +68,7 @@ pub(super) async fn run(
     let components = ServiceComponents::new(&node, training, stop.clone())?;
     let mut bound = local_addresses(&listeners)?;
     let api = Arc::new(http::api_context(&node, &components)?);
-    let servers = ProtocolServers::new(&node, &components, api.clone(), &bound);
+    let servers = ProtocolServers::new(&node, &components, api.clone(), &bound, &stop);
     bound.push((Port::Nodes, node.open.links.local_addr()));
     components.bound.set(&bound);
     // The addresses are published only now, because a CLI that finds them also needs the local

@@ -1,8 +1,10 @@
-//! Assembles the router of the HTTPS and admin ports: the admin API, the web UI, JMAP, DAV and SCIM.
+//! Assembles the router of the HTTPS and admin ports: the admin API, the web UI, JMAP, DAV,
+//! ActiveSync and SCIM.
 
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use posthouse_activesync::ActiveSync;
 use posthouse_api::{Backups, HttpContext};
 use posthouse_api_types::LocalToken;
 use posthouse_auth::ServerTls;
@@ -13,6 +15,7 @@ use posthouse_jmap::{JmapContext, JmapSharedState};
 use posthouse_mta::{HttpClient, Mta};
 use posthouse_provisioning::NodeState;
 use posthouse_scim::ScimContext;
+use tokio_util::sync::CancellationToken;
 
 use super::{
     NodeResources,
@@ -24,14 +27,29 @@ use crate::{
     web_ui::WEB_UI,
 };
 
+/// `stop` is cancelled when the node begins to stop. Waiting phones then get their responses while
+/// this node still has the floating address on which they are connected.
 pub(super) fn router(
     node: &NodeResources<'_>,
     components: &ServiceComponents,
     api: Arc<HttpContext>,
+    stop: &CancellationToken,
 ) -> axum::Router {
     let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
     let calendar = Arc::new(calendar_service(node, components.mta.clone()));
     let dav = DavContext { service: calendar.clone(), shared: DavState::default() };
+    let activesync = ActiveSync {
+        directory: directory.clone(),
+        stores: stores.clone(),
+        env: env.clone(),
+        host: node.config.host.clone(),
+        calendar: calendar.clone(),
+        submission: components.mta.clone(),
+        devices: api.devices.clone(),
+        shutdown: stop.child_token(),
+        state: Default::default(),
+    };
+    let free_busy = posthouse_http::free_busy::router(calendar.clone(), auth.clone());
     let jmap = JmapContext {
         directory: directory.clone(),
         stores,
@@ -43,8 +61,12 @@ pub(super) fn router(
         image_client: Arc::new(RemoteImageFetcher(HttpClient::new(components.resolver.clone()))),
     };
     let router = posthouse_api::router(api.clone(), &WEB_UI).merge(scim_router(api.clone()));
+    let router = router.merge(free_busy);
     let router = posthouse_api::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), api);
-    posthouse_http::with_dav(router, posthouse_dav::router(Arc::new(dav)), auth, directory)
+    let dav = posthouse_dav::router(Arc::new(dav));
+    let router = posthouse_http::with_dav(router, dav, auth.clone(), directory.clone());
+    let activesync = posthouse_activesync::router(Arc::new(activesync));
+    posthouse_http::with_activesync(router, activesync, auth, directory)
 }
 
 fn scim_router(api: Arc<HttpContext>) -> axum::Router {

@@ -10,6 +10,7 @@ use posthouse_http::{ConnectionLimits, ServeOptions};
 use posthouse_net::{Endpoints, ListenSocket};
 use posthouse_provisioning::NodeState;
 use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 use super::{NodeResources, components::ServiceComponents, http, port_status::BoundPorts};
 use crate::run::tasks::ServiceTasks;
@@ -40,6 +41,7 @@ impl ProtocolServers {
         components: &ServiceComponents,
         api: Arc<HttpContext>,
         bound: &[(Port, SocketAddr)],
+        stop: &CancellationToken,
     ) -> Self {
         let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
         let (host, tls) = (node.config.host.clone(), node.tls.clone());
@@ -87,7 +89,7 @@ impl ProtocolServers {
             pop3,
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
-            http: http::router(node, components, api),
+            http: http::router(node, components, api, stop),
             plain_http: http::plain_router(node, https_port),
             http_limiter: ConnectionLimiter::new(),
             bound: components.bound.clone(),
