@@ -5,6 +5,7 @@ mod allow_block_lists;
 mod condition;
 mod folders;
 mod mail_rules;
+mod out_of_office;
 mod policy;
 mod script_store;
 pub mod sending_lock;
@@ -27,6 +28,7 @@ pub use folders::{FileIntoTarget, find_folder, follow_folder_rename, parse_speci
 pub use mail_rules::{
     ActiveMailRules, Decision, MAX_RULES, MailRule, MailRuleResult, mail_rules, set_mail_rules,
 };
+pub use out_of_office::{OutOfOfficeError, out_of_office, set_out_of_office};
 pub use policy::{is_external, policy_violation};
 pub use script_store::{
     MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, has_rules, scripts,

@@ -3,7 +3,7 @@
 
 use mail_parser::decoders::html::html_to_text;
 use posthouse_filter::rules::{
-    MAX_SCRIPTS, OutOfOffice, StoredScript, UserRules, WEB_UI_SCRIPT, policy_violation, scripts,
+    MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office,
 };
 use serde_json::{Value, json};
 
@@ -18,24 +18,15 @@ use crate::{
 
 const PROPERTIES: [&str; 7] =
     ["id", "isEnabled", "fromDate", "toDate", "subject", "textBody", "htmlBody"];
-const SECONDS_PER_DAY: i64 = 24 * 3600;
-
-/// Returns the rules of the web UI's script, and whether that script is active.
-fn web_ui_rules(all: &[StoredScript]) -> Option<(UserRules, bool)> {
-    let script = all.iter().find(|script| script.name == WEB_UI_SCRIPT)?;
-    Some((UserRules::from_script(&script.text)?, script.active))
-}
 
 pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {
-    let (rules, active) =
-        web_ui_rules(&scripts(&context.directory, viewer.id().0)).unwrap_or_default();
-    let OutOfOffice { enabled, from, until, subject, text, .. } = rules.away;
-    // The Sieve script evaluates dates in UTC, so each day starts at midnight UTC.
-    let start_of_day = |day: &str| parse_date(&format!("{}T00:00:00Z", day.trim()));
+    let reply = out_of_office(&context.directory, viewer.id());
+    let (from, to) = reply.period();
+    let OutOfOffice { enabled, subject, text, .. } = reply;
     let non_empty = |text: String| Some(text).filter(|text| !text.is_empty());
     json!({
-        "id": SINGLETON, "isEnabled": enabled && active,
-        "fromDate": start_of_day(&from).map(format_utc_date), "toDate": start_of_day(&until).map(|at| format_utc_date(at + SECONDS_PER_DAY)),
+        "id": SINGLETON, "isEnabled": enabled,
+        "fromDate": from.map(format_utc_date), "toDate": to.map(format_utc_date),
         "subject": non_empty(subject), "textBody": non_empty(text), "htmlBody": null,
     })
 }
@@ -56,16 +47,27 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     Ok(response.finish(&state(call)))
 }
 
-/// Returns the UTC date of the time in the property `name` minus `seconds_before`, or an empty
-/// string if the property is not set.
-fn parse_day(requested: &Object, name: &str, seconds_before: i64) -> Result<String, SetError> {
+/// Returns the time in the property `name`, or `None` if the property is not set.
+fn parse_time(requested: &Object, name: &str) -> Result<Option<i64>, SetError> {
     match string_property(requested, name)? {
-        "" => Ok(String::new()),
-        text => {
-            let at = parse_date(text)
-                .ok_or_else(|| SetError::invalid_property(name, "the value must be a date"))?;
-            Ok(format_utc_date(at - seconds_before).chars().take_while(|c| *c != 'T').collect())
+        "" => Ok(None),
+        text => parse_date(text)
+            .map(Some)
+            .ok_or_else(|| SetError::invalid_property(name, "the value must be a date")),
+    }
+}
+
+fn set_error(error: OutOfOfficeError) -> SetError {
+    match error {
+        OutOfOfficeError::Forbidden(reason) => SetError::forbidden(reason),
+        OutOfOfficeError::TooManyScripts => SetError::new(
+            "overQuota",
+            format!("the limit of {MAX_SCRIPTS} scripts has been reached"),
+        ),
+        OutOfOfficeError::InvalidPeriod => {
+            SetError::invalid_property("toDate", "the value is before fromDate")
         }
+        OutOfOfficeError::InvalidText(reason) => SetError::invalid_property("textBody", reason),
     }
 }
 
@@ -78,55 +80,22 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     let mut requested =
         record(&call.context, &call.viewer).as_object().cloned().unwrap_or_default();
     apply_patch(&mut requested, changes)?;
-    let all = scripts(directory, owner.0);
-    let known = web_ui_rules(&all);
-    let is_handwritten =
-        |one: &&StoredScript| if one.name == WEB_UI_SCRIPT { known.is_none() } else { one.active };
-    if let Some(script) = all.iter().find(is_handwritten) {
-        let text = format!(
-            "the script {:?} was edited manually: add the out-of-office reply to that script",
-            script.name
-        );
-        return Err(SetError::forbidden(text));
-    }
-    if known.is_none() && all.len() >= MAX_SCRIPTS {
-        return Err(SetError::new(
-            "overQuota",
-            format!("the limit of {MAX_SCRIPTS} scripts has been reached"),
-        ));
-    }
-    let (mut rules, active) = known.unwrap_or_default();
     let enabled = requested.get("isEnabled").and_then(Value::as_bool);
     let html = string_property(&requested, "htmlBody")?;
     let text = match html.is_empty() || !string_property(changes, "textBody")?.is_empty() {
         true => string_property(&requested, "textBody")?.to_owned(),
         false => html_to_text(html).trim().to_owned(),
     };
-    rules.away = OutOfOffice {
+    let mut reply = OutOfOffice {
         enabled: enabled.ok_or_else(|| {
             SetError::invalid_property("isEnabled", "the value must be true or false")
         })?,
-        from: parse_day(&requested, "fromDate", 0)?,
-        until: parse_day(&requested, "toDate", 1)?,
         subject: string_property(&requested, "subject")?.to_owned(),
         text,
-        ..rules.away
+        ..out_of_office(directory, owner)
     };
-    let away = &mut rules.away;
-    if !away.until.is_empty() && away.from > away.until {
-        return Err(SetError::invalid_property("toDate", "the value is before fromDate"));
-    }
-    if away.enabled && away.text.trim().is_empty() {
-        "I am away and will read your message when I am back.".clone_into(&mut away.text);
-    }
-    let text =
-        rules.to_script().map_err(|reason| SetError::invalid_property("textBody", reason))?;
-    if let Some(reason) = policy_violation(directory, owner, &text) {
-        return Err(SetError::forbidden(reason));
-    }
-    let script =
-        StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active: active || rules.away.enabled };
-    change_directory(call, script.put(owner.0)).await?;
+    reply.set_period(parse_time(&requested, "fromDate")?, parse_time(&requested, "toDate")?);
+    change_directory(call, set_out_of_office(directory, owner, reply).map_err(set_error)?).await?;
     let mut now = record(&call.context, &call.viewer).as_object().cloned().unwrap_or_default();
     now.retain(|name, value| requested.get(name).unwrap_or(&Value::Null) != value);
     Ok(if now.is_empty() { Value::Null } else { now.into() })

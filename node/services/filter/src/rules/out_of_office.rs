@@ -1,0 +1,105 @@
+//! Reads and changes the out-of-office reply, which is part of the Sieve script that the web UI
+//! generates. All protocols share this one setting.
+
+use posthouse_directory::{AccountId, Change, Directory};
+use posthouse_mime::utc;
+
+use super::{
+    MAX_SCRIPTS, OutOfOffice, StoredScript, UserRules, WEB_UI_SCRIPT, policy_violation, scripts,
+};
+
+const SECONDS_PER_DAY: i64 = 24 * 3600;
+const DEFAULT_TEXT: &str = "I am away and will read your message when I am back.";
+
+/// The reason why an out-of-office reply cannot be stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OutOfOfficeError {
+    /// A manually edited script or the domain's policy prevents the change.
+    Forbidden(String),
+    /// The user already has [`MAX_SCRIPTS`] scripts.
+    TooManyScripts,
+    /// The period ends before it starts.
+    InvalidPeriod,
+    /// No valid script can be generated from the reply.
+    InvalidText(String),
+}
+
+impl OutOfOffice {
+    /// Returns the start and the exclusive end of the period, in seconds since the Unix epoch. The
+    /// Sieve script evaluates dates in UTC, so each day starts at midnight UTC.
+    pub fn period(&self) -> (Option<i64>, Option<i64>) {
+        let start_of_day = |day: &str| utc::parse_date(day.trim()).map(utc::unix_seconds);
+        (start_of_day(&self.from), start_of_day(&self.until).map(|at| at + SECONDS_PER_DAY))
+    }
+
+    /// Sets the period to the whole days that contain the time from `start` to the exclusive `end`.
+    pub fn set_period(&mut self, start: Option<i64>, end: Option<i64>) {
+        let day = |at: Option<i64>| at.and_then(|at| utc::format(at, "%F")).unwrap_or_default();
+        (self.from, self.until) = (day(start), day(end.map(|at| at.saturating_sub(1))));
+    }
+}
+
+/// Returns the rules of the web UI's script, and whether that script is active.
+fn web_ui_rules(all: &[StoredScript]) -> Option<(UserRules, bool)> {
+    let script = all.iter().find(|script| script.name == WEB_UI_SCRIPT)?;
+    Some((UserRules::from_script(&script.text)?, script.active))
+}
+
+/// Returns a user's out-of-office reply. It counts as enabled only if its script is active.
+pub fn out_of_office(directory: &Directory, user: AccountId) -> OutOfOffice {
+    let (rules, active) = web_ui_rules(&scripts(directory, user.0)).unwrap_or_default();
+    OutOfOffice { enabled: rules.away.enabled && active, ..rules.away }
+}
+
+/// Returns the directory change that stores a user's out-of-office reply. An enabled reply without
+/// a text gets a default text.
+pub fn set_out_of_office(
+    directory: &Directory,
+    user: AccountId,
+    mut reply: OutOfOffice,
+) -> Result<Change, OutOfOfficeError> {
+    let all = scripts(directory, user.0);
+    let known = web_ui_rules(&all);
+    let is_handwritten =
+        |one: &&StoredScript| if one.name == WEB_UI_SCRIPT { known.is_none() } else { one.active };
+    if let Some(script) = all.iter().find(is_handwritten) {
+        return Err(OutOfOfficeError::Forbidden(format!(
+            "the script {:?} was edited manually: add the out-of-office reply to that script",
+            script.name
+        )));
+    }
+    if known.is_none() && all.len() >= MAX_SCRIPTS {
+        return Err(OutOfOfficeError::TooManyScripts);
+    }
+    if !reply.until.is_empty() && reply.from > reply.until {
+        return Err(OutOfOfficeError::InvalidPeriod);
+    }
+    if reply.enabled && reply.text.trim().is_empty() {
+        DEFAULT_TEXT.clone_into(&mut reply.text);
+    }
+    let (rules, was_active) = known.unwrap_or_default();
+    let active = was_active || reply.enabled;
+    let rules = UserRules { away: reply, ..rules };
+    let text = rules.to_script().map_err(OutOfOfficeError::InvalidText)?;
+    if let Some(reason) = policy_violation(directory, user, &text) {
+        return Err(OutOfOfficeError::Forbidden(reason));
+    }
+    Ok(StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active }.put(user.0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn period_is_widened_to_whole_days() {
+        let mut reply = OutOfOffice::default();
+        assert_eq!(reply.period(), (None, None));
+        reply.set_period(Some(SECONDS_PER_DAY + 3600), Some(3 * SECONDS_PER_DAY + 1));
+        assert_eq!((&*reply.from, &*reply.until), ("1970-01-02", "1970-01-04"));
+        let (start, end) = reply.period();
+        assert_eq!((start, end), (Some(SECONDS_PER_DAY), Some(4 * SECONDS_PER_DAY)));
+        reply.set_period(start, end);
+        assert_eq!(reply.period(), (start, end));
+    }
+}
