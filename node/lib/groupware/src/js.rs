@@ -18,7 +18,7 @@ mod search;
 mod times;
 
 pub use card::{card_to_json, new_card, update_card};
-pub use entry::{CalendarEntry, EntryInstance, new_entry};
+pub use entry::{CalendarEntry, EntryInstance, InstanceUpdate, new_entry};
 pub use search::{CardField, CardSearchText, SearchTerms};
 pub use times::{apply_utc_times, format_local_time, parse_local_time};
 

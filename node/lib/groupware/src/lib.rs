@@ -66,7 +66,7 @@ pub use matching::{candidate_range, card_matches, matches};
 pub use metadata::{extract_metadata, object_kind};
 pub use recurrence::Instance;
 pub use revision::{Revision, latest_revision};
-pub use time_zone::{TimeZone, TimeZones};
+pub use time_zone::{TimeZone, TimeZones, Transition};
 pub use vcard::{Card, parse_cards};
 pub use vcard_file::split_cards;
 pub use vcard_version::{VCardVersion, upgrade_vcard_21};

@@ -41,13 +41,13 @@ pub(crate) const MAX_DEFINITION_SIZE: usize = 64 << 10;
 
 /// A change of the UTC offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Transition {
+pub struct Transition {
     /// The time of the change, in seconds since the Unix epoch.
-    at: i64,
+    pub at: i64,
     /// The offset before the change, in seconds east of UTC.
-    offset_from: i64,
+    pub offset_from: i64,
     /// The offset after the change.
-    offset_to: i64,
+    pub offset_to: i64,
 }
 
 /// The transitions of one time zone.
@@ -98,13 +98,18 @@ impl TimeZone {
     }
 
     /// Returns the name without the path prefix that some clients add.
-    pub(crate) fn display_name(&self) -> String {
+    pub fn display_name(&self) -> String {
         iana_name(&self.name).unwrap_or(&self.name).to_owned()
     }
 
     /// Returns whether [`Self::display_name`] is an IANA name.
-    pub(crate) fn is_iana(&self) -> bool {
+    pub fn is_iana(&self) -> bool {
         iana_name(&self.name).is_some()
+    }
+
+    /// Returns the transitions in ascending order.
+    pub fn transitions(&self) -> &[Transition] {
+        &self.transitions
     }
 
     /// Returns the transitions before and after a local time.

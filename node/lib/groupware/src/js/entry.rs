@@ -1,7 +1,10 @@
 //! Converts an event, task or note, and the individual instances of an event, to and from
 //! JSCalendar.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use ical::tree::cst::{IcalCst, IcalItem};
 use posthouse_mime::ObjectKind;
@@ -14,14 +17,14 @@ use super::{
     times::{TimeFormat, format_local_time},
 };
 use crate::{
-    calendar::Calendar,
+    calendar::{Calendar, MAX_SIZE},
     content_line::{Component, EditProperties, escape_text},
     date_time::{TimeBase, TimeReader, format_utc},
     expand::MAX_EXPANDED_INSTANCES,
     filter::TimeRange,
     itip::object::{DateTimeFormat, component_at, inherit_participants},
     recurrence::{Instance, RecurrenceSet},
-    time_zone::TimeZones,
+    time_zone::{TimeZone, TimeZones},
     timing::start_and_duration,
 };
 
@@ -47,6 +50,18 @@ pub struct EntryInstance<'c> {
     /// The `recurrenceId`, or `None` if the entry does not recur.
     pub key: Option<i64>,
     pub instance: Instance<'c>,
+}
+
+/// The requested state of one instance.
+pub struct InstanceUpdate<'c> {
+    pub instance: EntryInstance<'c>,
+    pub record: Value,
+    /// The text properties to set that JSCalendar does not map. An empty value removes one.
+    pub extensions: Vec<(&'static str, &'static str)>,
+}
+
+fn write_extensions(part: &mut IcalCst<'_>, extensions: &[(&'static str, &str)]) {
+    extensions.iter().for_each(|(name, value)| set_or_remove(part, name, &escape_text(value)));
 }
 
 /// Creates an iCalendar object from a record.
@@ -111,19 +126,36 @@ impl<'c> CalendarEntry<'c> {
     }
 
     /// Returns whether the object has a master component rather than only overrides.
-    pub(super) fn has_master(&self) -> bool {
+    pub fn has_master(&self) -> bool {
         self.base.1.property("RECURRENCE-ID").is_none()
     }
 
-    fn is_recurring(&self) -> bool {
+    /// Returns the master component, or the first override if there is no master.
+    pub fn base_component(&self) -> Component<'c> {
+        self.base.1
+    }
+
+    /// Returns the zone of the start as it is stored, even if it has no IANA equivalent. Returns
+    /// `None` for a date, a floating time or a time in UTC.
+    pub fn stored_zone(&self) -> Option<Arc<TimeZone>> {
+        match start_and_duration(self.base.1, &self.reader)?.0.base {
+            TimeBase::Zone(zone) => Some(zone),
+            TimeBase::Floating | TimeBase::Utc => None,
+        }
+    }
+
+    /// Returns whether the entry has instances that a `recurrenceId` identifies.
+    pub fn is_recurring(&self) -> bool {
         self.series.is_recurring() || self.has_master() && !self.overrides_by_key.is_empty()
     }
 
-    pub(super) fn to_key(&self, moment: i64) -> i64 {
+    /// Converts an instant to a local time of the record, such as a `recurrenceId`.
+    pub fn to_key(&self, moment: i64) -> i64 {
         self.time_format.base.to_local(moment, self.reader.zones)
     }
 
-    pub(super) fn key_to_utc(&self, key: i64) -> i64 {
+    /// Converts a local time of the record to an instant.
+    pub fn key_to_utc(&self, key: i64) -> i64 {
         self.time_format.base.to_utc(key, self.reader.zones)
     }
 
@@ -244,22 +276,54 @@ impl<'c> CalendarEntry<'c> {
         record: &Value,
         now: i64,
     ) -> Result<Vec<u8>, PropertyError> {
-        let Some(key) = entry_instance.key else { return self.update(record, now) };
-        let mut calendar = self.calendar.editable();
-        let own = self.overrides_by_key.get(&key).map(|(at, _)| *at);
-        let mut part = match own {
-            Some(_) => entry_instance.instance.component.to_editable(),
-            None => self.new_override(entry_instance.instance.component, key),
-        };
-        self.write_instance(&mut part, record, now)?;
-        component::raise_sequence(&mut part, record);
-        set_or_remove(&mut part, "LAST-MODIFIED", &format_utc(now));
-        match own.and_then(|at| component_at(&mut calendar.tree, at)) {
-            Some(slot) => *slot = part.into_static(),
-            None => drop(calendar.tree.push_component(part.into_static())),
+        if entry_instance.key.is_none() {
+            return self.update(record, now);
+        }
+        let update =
+            InstanceUpdate { instance: entry_instance, record: record.clone(), extensions: vec![] };
+        self.update_instances([update], now)
+    }
+
+    /// Returns the object with several distinct instances of a series updated.
+    pub fn update_instances<'i>(
+        &self,
+        updates: impl IntoIterator<Item = InstanceUpdate<'i>>,
+        now: i64,
+    ) -> Result<Vec<u8>, PropertyError> {
+        let (mut calendar, mut size) = (self.calendar.editable(), 0);
+        for InstanceUpdate { instance, record, extensions } in updates {
+            let Some(key) = instance.key else { continue };
+            let own = self.overrides_by_key.get(&key).map(|(at, _)| *at);
+            let mut part = match own {
+                Some(_) => instance.instance.component.to_editable(),
+                None => self.new_override(instance.instance.component, key),
+            };
+            self.write_instance(&mut part, &record, now)?;
+            component::raise_sequence(&mut part, &record);
+            write_extensions(&mut part, &extensions);
+            set_or_remove(&mut part, "LAST-MODIFIED", &format_utc(now));
+            // Each new override copies the master component, which can be large.
+            size += part.to_bytes().len();
+            if size > 2 * MAX_SIZE {
+                return in_property("recurrenceOverrides", Err("makes the item too large"));
+            }
+            match own.and_then(|at| component_at(&mut calendar.tree, at)) {
+                Some(slot) => *slot = part.into_static(),
+                None => drop(calendar.tree.push_component(part.into_static())),
+            }
         }
         self.reader.zones.add_missing_vtimezones(&mut calendar.tree, now);
         Ok(calendar.to_bytes())
+    }
+
+    /// Returns the object with text properties of the base component set that JSCalendar does not
+    /// map. An empty value removes the property.
+    pub fn with_extensions(&self, extensions: &[(&'static str, &str)]) -> Vec<u8> {
+        let mut calendar = self.calendar.editable();
+        if let Some(part) = component_at(&mut calendar.tree, self.base.0) {
+            write_extensions(part, extensions);
+        }
+        calendar.to_bytes()
     }
 
     /// Returns whether the override of this instance has `RANGE=THISANDFUTURE`, so that the
