@@ -1,0 +1,127 @@
+//! The periodic work: wipe requests for leavers, and the removal of inactive devices.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{
+    AccountId, Change, ChangeError, DirectoryUpdate, DocumentKey, DocumentSpace, key,
+};
+use posthouse_jobs::{Job, Leadership};
+
+use crate::{
+    AccessState, Device, DeviceService, Requester, UserOptions, Wipe, WipeState,
+    record::{StoredKey, device_key},
+    system_actor,
+};
+
+/// An account expires without a directory update, so leavers are also looked for periodically.
+const LEAVER_INTERVAL: Duration = Duration::from_secs(30);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(3600);
+
+impl DeviceService {
+    /// Runs the periodic jobs until the future is dropped.
+    pub async fn run_maintenance(self: Arc<Self>) {
+        tokio::join!(self.run_leaver_job(), self.run_cleanup_job());
+    }
+
+    async fn run_leaver_job(&self) {
+        let mut job = Job::every(LEAVER_INTERVAL, &self.env)
+            .wake_on(self.directory.updates(), |update| {
+                matches!(update, DirectoryUpdate::Account(_))
+            })
+            .only_on_leader(Leadership::WithQuorum, &self.directory, self.node.0);
+        while job.next_run().await {
+            if let Err(error) = self.process_leavers().await {
+                tracing::warn!(target: "warning", %error, "cannot request the wipe of leavers' devices");
+            }
+        }
+    }
+
+    async fn run_cleanup_job(&self) {
+        let mut job = Job::every(CLEANUP_INTERVAL, &self.env);
+        while job.next_run().await {
+            let now = self.env.clock.now();
+            self.memory.lock().prune(self.env.clock.monotonic(), now);
+            if Leadership::WithQuorum.is_held(&self.directory, self.node.0)
+                && let Err(error) = self.remove_inactive(now).await
+            {
+                tracing::warn!(target: "warning", %error, "cannot remove inactive devices");
+            }
+        }
+    }
+
+    /// Requests the wipes of users who have left, and cancels those of users who have returned.
+    pub(crate) async fn process_leavers(&self) -> Result<(), ChangeError> {
+        let now = self.env.clock.now();
+        let has_left = |id| self.directory.account(id).is_some_and(|user| user.has_left(now));
+        for (account, options) in self.directory.get_all::<UserOptions>() {
+            if options.leaver_wipe_requested && !has_left(account) {
+                self.cancel_leaver_wipes(account).await?;
+            }
+        }
+        if !self.directory.flag(key::ACTIVESYNC_WIPE_LEAVERS) {
+            return Ok(());
+        }
+        let devices = self.directory.documents(DocumentSpace::Device, &[]);
+        let keys = devices.iter().filter_map(|(key, _)| StoredKey::decode(key));
+        for account in keys.map(|key| device_key(key).0).collect::<BTreeSet<_>>() {
+            if has_left(account) && !self.user_options(account).leaver_wipe_requested {
+                self.request_leaver_wipes(account).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn request_leaver_wipes(&self, account: AccountId) -> Result<(), ChangeError> {
+        let _lock = self.lock_records(account).await?;
+        let options = UserOptions { leaver_wipe_requested: true, ..self.user_options(account) };
+        let mut changes = self.new_account_wipes(Requester::Offboarding, account);
+        changes.push(Change::put(account, &options));
+        let text = format!(
+            "requested the account-only wipe of all devices of {}, who is disabled or has expired",
+            self.user_name(account)
+        );
+        self.apply_audited(system_actor(), changes, text).await
+    }
+
+    /// Removes the wiped devices, so that they can be set up again, and cancels the other wipes.
+    async fn cancel_leaver_wipes(&self, account: AccountId) -> Result<(), ChangeError> {
+        let _lock = self.lock_records(account).await?;
+        let options = UserOptions { leaver_wipe_requested: false, ..self.user_options(account) };
+        let mut changes = vec![Change::put(account, &options)];
+        for (stored, wipe) in self.directory.get_prefixed::<Wipe>(account.0.as_bytes()) {
+            let key = device_key(stored);
+            if wipe.requester != Requester::Offboarding {
+                continue;
+            }
+            if wipe.state != WipeState::Pending && self.access(key) == AccessState::Allowed {
+                changes.extend(self.removal(key));
+            } else {
+                changes.push(Change::remove::<Wipe>(stored));
+            }
+        }
+        let user = self.user_name(account);
+        let text = format!("cancelled the automatic device wipes of {user}, who is enabled again");
+        self.apply_audited(system_actor(), changes, text).await
+    }
+
+    /// Removes the devices that have not connected for the configured time. A block and a wipe
+    /// request must outlast any absence, so their devices stay.
+    pub(crate) async fn remove_inactive(&self, now: Timestamp) -> Result<(), ChangeError> {
+        let days = self.directory.integer(key::ACTIVESYNC_INACTIVE_DAYS);
+        let limit = Duration::from_secs(days * 24 * 3600);
+        for (stored, device) in self.directory.get_all::<Device>() {
+            if days == 0 || now.since(device.last_sync) < limit {
+                continue;
+            }
+            let key = device_key(stored);
+            let _lock = self.lock_records(key.0).await?;
+            if self.access(key) != AccessState::Blocked && !self.has_wipe(key) {
+                let device = self.describe(key.0, &device);
+                let text = format!("removed {device}, which has not connected for {days} days");
+                self.apply_audited(system_actor(), self.removal(key), text).await?;
+            }
+        }
+        Ok(())
+    }
+}

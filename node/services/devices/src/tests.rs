@@ -1,0 +1,356 @@
+//! Tests of the service's decisions on a single-node directory.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::FutureExt;
+use posthouse_auth::{AuthOptions, Authenticator};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
+    DirectoryOptions, DocumentSpace, Domain, DomainId, SettingChange, User, key, new_id,
+};
+use tokio::time::timeout;
+
+use crate::{
+    Admission::{Allowed, Quarantined, Refused},
+    Requester::{Administrator, Owner},
+    record::key_bytes,
+    *,
+};
+
+const ADDRESS: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+struct Fixture {
+    service: Arc<DeviceService>,
+    user: AccountId,
+    _node: Node,
+    _folder: tempfile::TempDir,
+}
+
+fn actor() -> Actor {
+    Actor::System("test".into())
+}
+
+impl Fixture {
+    async fn start() -> Self {
+        let (folder, env) = (tempfile::tempdir().unwrap(), Environment::real());
+        let options = NodeOptions::standalone(NodeId(1), folder.path().join("log"));
+        let node = Node::open(env.clone(), options).await.unwrap();
+        let options = DirectoryOptions { folder: folder.path().join("domain"), bootstrap: true };
+        let directory = Directory::open(&node, options).await.unwrap();
+        let domain = Domain {
+            id: DomainId(new_id()),
+            name: "example.test".into(),
+            aliases: Vec::new(),
+            primary: true,
+            description: String::new(),
+        };
+        let account = Account {
+            id: AccountId(new_id()),
+            domain: domain.id,
+            name: "anna".into(),
+            display_name: String::new(),
+            addresses: Vec::new(),
+            origin: AccountOrigin::Local,
+            state: AccountState::Enabled,
+            published: true,
+            description: String::new(),
+            kind: AccountKind::User(User::default()),
+            created: env.clock.now(),
+            changed: env.clock.now(),
+        };
+        let user = account.id;
+        let changes = vec![Change::PutDomain(domain), Change::PutAccount(Box::new(account))];
+        directory.change(actor(), Change::All(changes)).await.unwrap();
+        let options =
+            AuthOptions { folder: folder.path().into(), host: "mail.example.test".into() };
+        let auth = Authenticator::open(directory.clone(), options).await.unwrap();
+        let service = DeviceService::start(&node, directory, auth);
+        Self { service, user, _node: node, _folder: folder }
+    }
+
+    async fn change(&self, change: Change) {
+        self.service.directory.change(actor(), change).await.unwrap();
+    }
+
+    async fn set(&self, name: &str, value: &str) {
+        let setting = SettingChange { name: name.into(), value: Some(value.into()) };
+        self.change(Change::Set(setting)).await;
+    }
+
+    fn key(&self, id: &str) -> DeviceKey {
+        (self.user, DeviceId::from_client_id(id))
+    }
+
+    fn request<'a>(&self, id: &'a str) -> DeviceRequest<'a> {
+        DeviceRequest {
+            key: self.key(id),
+            client_id: id,
+            device_type: "iPhone",
+            user_agent: "Apple-iPhone",
+            protocol_version: "16.1",
+            supports_account_wipe: true,
+            is_non_provisionable: false,
+            policy_key: Some(0),
+            address: ADDRESS,
+        }
+    }
+
+    async fn admit(&self, id: &str) -> Admission {
+        self.service.admit(&self.request(id)).await.unwrap()
+    }
+
+    async fn admit_with_key(&self, id: &str, policy_key: Option<u32>) -> Admission {
+        self.service.admit(&DeviceRequest { policy_key, ..self.request(id) }).await.unwrap()
+    }
+
+    /// Registers a device.
+    async fn add(&self, id: &str) -> DeviceKey {
+        assert_eq!(self.admit(id).await, Allowed);
+        self.key(id)
+    }
+
+    fn policy_key(&self, id: &str, stage: KeyStage) -> Option<u32> {
+        Some(Policy::load(&self.service.directory).key(self.key(id), stage))
+    }
+
+    fn ids(&self) -> Vec<String> {
+        let mut ids =
+            Vec::from_iter(self.service.list(None).into_iter().map(|s| s.device.client_id));
+        ids.sort();
+        ids
+    }
+
+    async fn put_sync_state(&self, device: DeviceKey) {
+        let key = [key_bytes(device), b"inbox".to_vec()].concat();
+        let (space, value) = (DocumentSpace::DeviceSyncState, Some("{}".to_owned()));
+        self.change(Change::PutDocument { space, key, value }).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn default_access_applies_only_to_new_devices() {
+    let it = Fixture::start().await;
+    it.add("old").await;
+    it.set(key::ACTIVESYNC_NEW_DEVICES, r#""quarantine""#).await;
+    assert_eq!([it.admit("old").await, it.admit("new").await], [Allowed, Quarantined]);
+    assert_eq!(it.service.quarantined_count(), 1);
+    it.set(key::ACTIVESYNC_NEW_DEVICES, r#""block""#).await;
+    assert_eq!(it.admit("third").await, Refused(Refusal::Blocked));
+    it.service.set_access(actor(), it.key("third"), AccessState::Allowed).await.unwrap();
+    assert_eq!([it.admit("new").await, it.admit("THIRD").await], [Quarantined, Allowed]);
+    it.set(key::ACTIVESYNC_MAX_DEVICES, "3").await;
+    assert_eq!(it.admit("fourth").await, Refused(Refusal::TooManyDevices));
+    assert_eq!(it.ids(), ["new", "old", "third"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn android_probe_gets_no_record_no_policy_and_no_items() {
+    let it = Fixture::start().await;
+    it.set(key::ACTIVESYNC_PIN_REQUIRED, "true").await;
+    assert_eq!(it.admit("validate").await, Quarantined);
+    assert!(it.ids().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn policy_key_depends_only_on_what_the_device_is_sent() {
+    let it = Fixture::start().await;
+    let empty = it.policy_key("a", KeyStage::Applied);
+    it.set(key::ACTIVESYNC_PIN_MIN_LENGTH, "8").await;
+    assert_eq!(it.admit_with_key("a", empty).await, Allowed, "no PIN is required");
+    it.set(key::ACTIVESYNC_PIN_REQUIRED, "true").await;
+    assert_eq!(it.admit("a").await, Refused(Refusal::NotProvisioned));
+    let applied = it.policy_key("a", KeyStage::Applied);
+    for wrong in
+        [empty, it.policy_key("a", KeyStage::Temporary), it.policy_key("b", KeyStage::Applied)]
+    {
+        assert_eq!(it.admit_with_key("a", wrong).await, Refused(Refusal::PolicyChanged));
+    }
+    assert_eq!(it.admit_with_key("a", None).await, Allowed, "Ping has no key");
+    it.set(key::ACTIVESYNC_ALLOW_NON_PROVISIONABLE, "true").await;
+    assert_eq!(it.admit_with_key("a", applied).await, Allowed);
+    it.set(key::ACTIVESYNC_PIN_REQUIRED, "false").await;
+    assert_eq!(it.admit_with_key("a", applied).await, Refused(Refusal::PolicyChanged));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn client_that_cannot_enforce_the_policy_needs_the_setting() {
+    let it = Fixture::start().await;
+    let outlook = DeviceRequest { is_non_provisionable: true, ..it.request("outlook") };
+    assert_eq!(it.service.admit(&outlook).await.unwrap(), Allowed);
+    it.set(key::ACTIVESYNC_ENCRYPTION_REQUIRED, "true").await;
+    let partial = it.policy_key("a", KeyStage::Partial);
+    assert_eq!(it.service.admit(&outlook).await.unwrap(), Refused(Refusal::NotProvisionable));
+    assert_eq!(it.admit_with_key("a", partial).await, Refused(Refusal::PolicyChanged));
+    it.set(key::ACTIVESYNC_ALLOW_NON_PROVISIONABLE, "true").await;
+    assert_eq!(it.service.admit(&outlook).await.unwrap(), Allowed);
+    assert_eq!(it.admit_with_key("a", partial).await, Allowed);
+    assert_eq!(it.admit("phone").await, Refused(Refusal::NotProvisioned), "phones are still asked");
+    let state = |id| it.service.list(None).iter().find(|s| s.key == it.key(id)).unwrap().policy;
+    assert_eq!([state("a"), state("outlook")], [PolicyState::Partial, PolicyState::NotApplied]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pending_wipe_can_be_cancelled_but_not_deleted() {
+    let it = Fixture::start().await;
+    let (lost, service) = (it.add("lost").await, &it.service);
+    it.add("other").await;
+    service.request_wipe(actor(), Administrator, lost, WipeKind::Account).await.unwrap();
+    assert_eq!(it.admit("other").await, Allowed);
+    let removal = service.remove(actor(), Administrator, lost).await;
+    assert!(matches!(removal, Err(DeviceError::WipePending)));
+    assert_eq!(it.admit("lost").await, Refused(Refusal::WipeRequested));
+    service.cancel_wipe(actor(), Administrator, lost).await.unwrap();
+    assert_eq!(it.admit("lost").await, Allowed);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn wipe_reaches_a_blocked_device_until_it_is_acknowledged_with_valid_credentials() {
+    let it = Fixture::start().await;
+    let (lost, service) = (it.add("lost").await, &it.service);
+    service.set_access(actor(), lost, AccessState::Blocked).await.unwrap();
+    service.set_user_enabled(actor(), it.user, false).await.unwrap();
+    assert_eq!(it.admit("lost").await, Refused(Refusal::UserDisabled));
+    service.request_wipe(actor(), Administrator, lost, WipeKind::Full).await.unwrap();
+    for (kind, report, stored) in [
+        (WipeKind::Account, WipeState::Acknowledged, WipeState::Pending),
+        (WipeKind::Full, WipeState::Unverified, WipeState::Unverified),
+        (WipeKind::Full, WipeState::Failed, WipeState::Failed),
+        (WipeKind::Full, WipeState::Acknowledged, WipeState::Acknowledged),
+    ] {
+        assert_eq!(it.admit("lost").await, Refused(Refusal::WipeRequested));
+        service.report_wipe(lost, kind, report, ADDRESS).await.unwrap();
+        assert_eq!(service.wipe(lost).unwrap().state, stored);
+    }
+    service.report_wipe(lost, WipeKind::Full, WipeState::Unverified, ADDRESS).await.unwrap();
+    assert_eq!(it.admit("lost").await, Refused(Refusal::Wiped));
+    let cancellation = service.cancel_wipe(actor(), Administrator, lost).await;
+    assert!(matches!(cancellation, Err(DeviceError::NoPendingWipe)));
+    service.remove(actor(), Administrator, lost).await.unwrap();
+    service.set_user_enabled(actor(), it.user, true).await.unwrap();
+    assert_eq!(it.admit("lost").await, Allowed);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn account_wipe_never_becomes_a_full_wipe() {
+    let it = Fixture::start().await;
+    let old = DeviceRequest { supports_account_wipe: false, ..it.request("old") };
+    assert_eq!(it.service.admit(&old).await.unwrap(), Allowed);
+    let wipe = it.service.request_wipe(actor(), Administrator, old.key, WipeKind::Account).await;
+    assert!(matches!(wipe, Err(DeviceError::AccountWipeUnsupported)));
+    it.service.wipe_all(actor(), it.user).await.unwrap();
+    assert_eq!(it.service.wipe_to_deliver(old.key, false), None);
+    assert_eq!(it.service.admit(&old).await.unwrap(), Refused(Refusal::Wiped));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn user_cannot_undo_the_decisions_of_an_administrator() {
+    let it = Fixture::start().await;
+    let (blocked, wiped, service) = (it.add("blocked").await, it.add("wiped").await, &it.service);
+    service.set_access(actor(), blocked, AccessState::Blocked).await.unwrap();
+    service.request_wipe(actor(), Administrator, wiped, WipeKind::Full).await.unwrap();
+    for result in [
+        service.remove(actor(), Owner, blocked).await,
+        service.cancel_wipe(actor(), Owner, wiped).await,
+        service.request_wipe(actor(), Owner, wiped, WipeKind::Account).await,
+        service.request_wipe(actor(), Owner, blocked, WipeKind::Full).await,
+    ] {
+        assert!(matches!(result, Err(DeviceError::Reserved)), "{result:?}");
+    }
+    service.request_wipe(actor(), Owner, blocked, WipeKind::Account).await.unwrap();
+    service.cancel_wipe(actor(), Owner, blocked).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leaver_is_wiped_once_and_the_request_ends_when_the_user_returns() {
+    let it = Fixture::start().await;
+    let (phone, tablet, service) = (it.add("phone").await, it.add("tablet").await, &it.service);
+    let set_state = |state| it.change(Change::SetState { account: it.user, state });
+    set_state(AccountState::Disabled("left".into())).await;
+    service.process_leavers().await.unwrap();
+    assert!(!service.has_wipe(phone), "the setting is off");
+    it.set(key::ACTIVESYNC_WIPE_LEAVERS, "true").await;
+    service.process_leavers().await.unwrap();
+    service.cancel_wipe(actor(), Administrator, tablet).await.unwrap();
+    service.process_leavers().await.unwrap();
+    let pending = [phone, tablet].map(|key| service.wipe_to_deliver(key, true));
+    assert_eq!(pending, [Some(WipeKind::Account), None]);
+    set_state(AccountState::Enabled).await;
+    service.process_leavers().await.unwrap();
+    assert_eq!(it.admit("phone").await, Allowed);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn inactive_device_is_removed_with_its_sync_state_unless_blocked_or_wiped() {
+    let it = Fixture::start().await;
+    let (idle, blocked, wiped) =
+        (it.add("idle").await, it.add("blocked").await, it.add("wiped").await);
+    it.put_sync_state(idle).await;
+    it.put_sync_state(blocked).await;
+    it.service.set_access(actor(), blocked, AccessState::Blocked).await.unwrap();
+    it.service.request_wipe(actor(), Administrator, wiped, WipeKind::Account).await.unwrap();
+    let after = |days: u64| it.service.env.clock.now().after(Duration::from_secs(days * 86_400));
+    it.service.remove_inactive(after(179)).await.unwrap();
+    assert_eq!(it.ids().len(), 3);
+    it.service.remove_inactive(after(181)).await.unwrap();
+    assert_eq!(it.ids(), ["blocked", "wiped"]);
+    let states = it.service.directory.documents(DocumentSpace::DeviceSyncState, &[]);
+    assert!(matches!(&states[..], [(key, _)] if key.starts_with(&key_bytes(blocked))));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn writes_of_a_device_cause_no_audit_entry_and_no_directory_update() {
+    let it = Fixture::start().await;
+    it.add("first").await;
+    let directory = &it.service.directory;
+    let audit_log = async || directory.search_audit_log(None, 1000, |_| true).await.unwrap().len();
+    let (before, mut updates) = (audit_log().await, directory.updates());
+    let phone = it.add("phone").await;
+    let information =
+        DeviceInformation { model: "Pixel\n9".into(), ..DeviceInformation::default() };
+    it.service.set_information(phone, &information).await.unwrap();
+    it.put_sync_state(phone).await;
+    assert_eq!(it.service.device(phone).unwrap().information.unwrap().model, "Pixel9");
+    assert_eq!(audit_log().await, before);
+    assert!(updates.try_recv().is_err());
+    it.service.set_access(actor(), phone, AccessState::Blocked).await.unwrap();
+    assert_eq!(audit_log().await, before + 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn waiting_request_ends_only_for_a_decision_about_its_device() {
+    let it = Fixture::start().await;
+    let (phone, other, service) = (it.add("phone").await, it.add("other").await, &it.service);
+    let mut waiting = Box::pin(service.decision_changed(phone, Allowed));
+    assert!(waiting.as_mut().now_or_never().is_none());
+    service.set_access(actor(), other, AccessState::Blocked).await.unwrap();
+    timeout(TIMEOUT, service.decisions.clone().changed()).await.unwrap().unwrap();
+    assert!(waiting.as_mut().now_or_never().is_none());
+    service.set_access(actor(), phone, AccessState::Quarantined).await.unwrap();
+    timeout(TIMEOUT, waiting).await.unwrap();
+    for (name, value) in
+        [(key::ACTIVESYNC_PIN_REQUIRED, "true"), (key::ACTIVESYNC_ENABLED, "false")]
+    {
+        let mut waiting = Box::pin(service.decision_changed(phone, Quarantined));
+        assert!(waiting.as_mut().now_or_never().is_none());
+        it.set(name, value).await;
+        timeout(TIMEOUT, waiting).await.unwrap();
+    }
+    assert_eq!(it.admit("phone").await, Refused(Refusal::ServiceDisabled));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn trace_records_only_while_it_runs_and_drops_its_oldest_entries() {
+    let it = Fixture::start().await;
+    it.service.add_to_trace(it.user, || "before".into());
+    assert!(it.service.trace(it.user).await.entries.is_empty());
+    it.service.set_trace(actor(), it.user, Duration::from_secs(600)).await.unwrap();
+    for number in 0..5 {
+        it.service.add_to_trace(it.user, || number.to_string().repeat(1 << 20));
+    }
+    it.service.set_trace(actor(), it.user, Duration::ZERO).await.unwrap();
+    it.service.add_to_trace(it.user, || "after".into());
+    let entries = it.service.trace(it.user).await.entries;
+    assert_eq!(Vec::from_iter(entries.iter().map(|entry| &entry.text[..1])), ["3", "4"]);
+}
