@@ -4,11 +4,12 @@
 use axum::{
     Router,
     extract::{Request, State},
-    http::{StatusCode, header},
+    http::{Method, StatusCode, header},
     middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
 };
 use posthouse_auth::{AuthError, Authenticator, Identity, Service};
+use posthouse_devices::UnverifiedUser;
 use posthouse_directory::{Directory, key};
 use tower_http::timeout::RequestBodyTimeoutLayer;
 
@@ -48,6 +49,36 @@ impl ProtocolAuth {
         login::verify_credentials(&self.auth, peer.origin_for(self.service), &credentials).await
     }
 
+    /// Answers a request whose credentials were rejected. An ActiveSync command still reaches the
+    /// router, without an identity, because a lost phone must receive its wipe.
+    async fn reject(
+        &self,
+        token: &str,
+        reason: &AuthError,
+        mut request: Request,
+        next: Next,
+    ) -> Response {
+        if self.service == Service::ActiveSync
+            && request.method() == Method::POST
+            && let Some(user) = self.named_user(token)
+        {
+            request.extensions_mut().remove::<Identity>();
+            request.extensions_mut().insert(user);
+            let response = next.run(request).await;
+            if response.status() == StatusCode::OK {
+                return response;
+            }
+        }
+        self.rejection(reason)
+    }
+
+    fn named_user(&self, token: &str) -> Option<UnverifiedUser> {
+        let credentials = login::decode_credentials(token);
+        let (name, _) = credentials.split_once(':')?;
+        let login = without_domain(name, |name| self.directory.user_by_login(name).is_some());
+        Some(UnverifiedUser(self.directory.user_by_login(login.as_deref().unwrap_or(name))?.id))
+    }
+
     fn rejection(&self, reason: &AuthError) -> Response {
         // After a 401, a phone stops synchronising and asks its user for the password.
         if self.service == Service::ActiveSync && reason.is_temporary() {
@@ -84,7 +115,7 @@ async fn authenticate(
     if let Some(token) = login::basic_credentials(request.headers()) {
         match protocol.verify(&peer, &token).await {
             Ok(identity) => request.extensions_mut().insert(identity),
-            Err(reason) => return protocol.rejection(&reason),
+            Err(reason) => return protocol.reject(&token, &reason, request, next).await,
         };
     }
     let Some(identity) = request.extensions().get::<Identity>() else {
