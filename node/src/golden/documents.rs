@@ -100,6 +100,12 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         }
         DocumentSpace::Hold => vec![json::<archive::Hold>("")],
         DocumentSpace::ArchiveRight => vec![json::<archive::SearchRight>("")],
+        DocumentSpace::Device => vec![json::<posthouse_devices::Device>("")],
+        DocumentSpace::DeviceAccess => vec![json::<posthouse_devices::AccessState>("")],
+        DocumentSpace::DeviceWipe => vec![json::<posthouse_devices::Wipe>("")],
+        DocumentSpace::DeviceUser => vec![json::<posthouse_devices::UserOptions>("")],
+        // The protocol defines the kinds of sync state.
+        DocumentSpace::DeviceSyncState => vec![json::<Map<String, Value>>("")],
         DocumentSpace::AlertChannel => vec![json::<posthouse_alerts::Channel>("")],
         DocumentSpace::AlertSilence => vec![json::<posthouse_alerts::Silence>("")],
         DocumentSpace::BackupPlan => vec![json::<posthouse_backup::stored::BackupPlan>("")],

@@ -144,6 +144,7 @@ fn start_jobs(node: &NodeResources<'_>, components: &ServiceComponents, tasks: &
     tasks.spawn(etrn::run(parts.clone(), mta.clone(), stop.clone()));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     tasks.spawn_interruptible(backups.run_plans());
+    tasks.spawn_interruptible(components.devices.clone().run_maintenance());
     cluster.start(tasks);
     updates.start(tasks);
     tasks.spawn(posthouse_mta::run_queue(queue.clone(), stop));

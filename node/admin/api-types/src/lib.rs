@@ -31,6 +31,7 @@ mod mail;
 mod mail_rules;
 mod mapping;
 mod migrations;
+mod mobile_devices;
 mod networks;
 mod outlook;
 mod proxy_auth;
@@ -123,6 +124,11 @@ pub use migrations::{
     FoundOwner, FoundOwners, MigrationCutoverInput, MigrationInput, MigrationList,
     MigrationRunInput, MigrationUserInput, MigrationUserList, MigrationUserView,
     MigrationUsersInput,
+};
+pub use mobile_devices::{
+    ActiveSyncAccessInput, DeviceAccessInput, DeviceAccessState, DevicePolicyState,
+    DeviceRequester, DeviceTraceInput, DeviceWipeInput, DeviceWipeKind, DeviceWipeState,
+    DeviceWipeView, MobileDeviceList, MobileDeviceView, UserDevices,
 };
 pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 pub use outlook::{ClientSetupView, DEFAULT_OUTLOOK_PROFILE_PATH, FreeBusyView};

@@ -41,6 +41,7 @@ mod mapping;
 mod message_tracking;
 mod migration_users;
 mod migrations;
+mod mobile_devices;
 mod negotiate;
 mod networks;
 mod oidc_login;

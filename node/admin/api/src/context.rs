@@ -13,6 +13,7 @@ use posthouse_alerts::Alerts;
 use posthouse_api_types::{LocalToken, SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_cluster::{Environment, GroupStatus, Timestamp, env::BoxFuture};
+use posthouse_devices::DeviceService;
 use posthouse_directory::{Directory, SourceId, SourceSpec};
 use posthouse_sources::SourceOptions;
 use posthouse_store::Stores;
@@ -58,6 +59,8 @@ pub struct HttpContext {
     pub mail: Arc<dyn MailControl>,
     /// The alert channels.
     pub alerts: Alerts,
+    /// The ActiveSync devices.
+    pub devices: Arc<DeviceService>,
     /// The delayed mail that the last scan of the queue found.
     pub queue_backlog: crate::QueueBacklog,
     /// Returns the status of all Raft groups on this node.

@@ -8,10 +8,10 @@ use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
     CliSession, alerts, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
-    connections, contacts, demo, directory, domains, etrn, export, floating_address, groups, log,
-    mail, migration, networks_and_times, outlook, queue, recover, recoverable_items, relay,
-    resolve, resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing,
-    sources, status, stores, support_bundle, templates, users,
+    connections, contacts, demo, devices, directory, domains, etrn, export, floating_address,
+    groups, log, mail, migration, networks_and_times, outlook, queue, recover, recoverable_items,
+    relay, resolve, resources, retained_mailboxes, retention, selfcheck, settings, setup_notice,
+    sharing, sources, status, stores, support_bundle, templates, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -100,6 +100,9 @@ pub enum ApiCommand {
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
+    /// Manage phones and other ActiveSync devices: access, remote wipe and protocol traces.
+    #[command(subcommand)]
+    Device(devices::DeviceCommand),
     /// Track messages: show what happened to them, and why.
     Message(mail::MessageArguments),
     /// Compare the DNS records that a domain needs with the published ones.
@@ -207,6 +210,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
         ApiCommand::Alert(command) => alerts::alert(&session()?, command).await,
         ApiCommand::Connection(command) => connections::connection(&session()?, command).await,
+        ApiCommand::Device(command) => devices::device(&session()?, command).await,
         ApiCommand::Dns { domain } => mail::dns(&session()?, domain).await,
         ApiCommand::Sender(command) => mail::sender(&session()?, command).await,
         ApiCommand::Rules(command) => mail::rules(&session()?, command).await,

@@ -41,6 +41,7 @@ mod connections;
 mod contacts;
 mod credentials;
 mod demo;
+mod devices;
 mod directory;
 mod domains;
 mod etrn;

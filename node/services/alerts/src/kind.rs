@@ -149,6 +149,10 @@ kinds! {
         Warning, Shared, DAY, &[];
     ACCESS_RULE_ORPHANED: "access_rule_orphaned", "Access rule has no effect", "/access",
         Warning, Shared, HOUR, &[];
+    DEVICE_LOOPING: "device_looping", "Mobile device is in a loop", "/devices",
+        Warning, Shared, HOUR, &[];
+    DEVICE_QUARANTINED: "device_quarantined", "Mobile device awaits approval", "/devices",
+        Warning, Shared, AT_ONCE, &[];
     UNREADABLE_DOCUMENT: "unreadable_document", "Stored setting unreadable", "/log",
         Critical, Local, FIVE_MINUTES, &[];
 }

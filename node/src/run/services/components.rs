@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use posthouse_datadir::NodeConfig;
+use posthouse_devices::DeviceService;
 use posthouse_filter::bayes_training::TrainingQueue;
 use posthouse_mta::{Mta, QueueContext};
 use posthouse_net::dns::Resolver;
@@ -26,6 +27,7 @@ pub(super) struct ServiceComponents {
     pub(super) mta: Arc<Mta>,
     pub(super) queue: Arc<QueueContext>,
     pub(super) mail: MailService,
+    pub(super) devices: Arc<DeviceService>,
     pub(super) bound: BoundPorts,
 }
 
@@ -84,6 +86,7 @@ impl ServiceComponents {
             mta,
             queue: Arc::new(queue),
             mail,
+            devices: DeviceService::start(&node.open.node, directory.clone(), auth.clone()),
             bound: BoundPorts::default(),
         })
     }

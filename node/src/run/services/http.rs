@@ -146,6 +146,7 @@ pub(super) fn api_context(
             &components.mta,
             &components.queue,
         ),
+        devices: components.devices.clone(),
         queue_backlog: Default::default(),
         ready: ready(except_directory_on_full_disk(groups.clone())),
         groups,

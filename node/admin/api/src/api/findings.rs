@@ -9,7 +9,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use posthouse_alerts::{Finding, kind};
 use posthouse_directory::UnreadableDocument;
 
-use super::{client_host_name, floating_address, tls, trusted_proxies};
+use super::{client_host_name, floating_address, mobile_devices, tls, trusted_proxies};
 use crate::{HttpContext, PeerHealth, health};
 pub(super) use queue::queue_summary;
 pub use queue::{QueueBacklog, refresh_queue_backlog};
@@ -34,6 +34,7 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(tls::findings(context));
     all.extend(client_host_name::finding(context));
     all.extend(trusted_proxies::findings(context));
+    all.extend(mobile_devices::findings(context));
     all.extend(floating_address::findings(context).await);
     let mut of_cluster = context.cluster.findings().await;
     // Only `no_quorum` can tell a lost quorum from a failed replica.

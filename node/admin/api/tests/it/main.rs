@@ -15,6 +15,7 @@ mod devices;
 mod domain_isolation;
 mod mail_settings;
 mod outlook;
+mod mobile_devices;
 mod relay;
 mod session;
 mod sharing;
