@@ -1,0 +1,198 @@
+//! Meeting messages: iTIP requests, cancellations and replies as Exchange presents them, the
+//! identifier that links them to a meeting, and the response to an invitation.
+
+use jiff::civil::Date;
+use posthouse_groupware::{
+    Calendar,
+    itip::{self, CalendarOwner, ParticipationStatus, ReceiveResult},
+};
+
+use crate::appointment::{
+    Appointment, AppointmentError, BusyStatus, Context, Event, Response, Role,
+};
+
+/// The first bytes of every GlobalObjectId (MS-OXOCAL §2.2.1.27).
+const CLASS_ID: &[u8] = b"\x04\x00\x00\x00\x82\x00\xe0\x00\x74\xc5\xb7\x10\x1a\x82\xe0\x08";
+/// The position of the date of an occurrence, which is zero for a whole meeting.
+const INSTANCE_DATE: std::ops::Range<usize> = 16..20;
+/// The length of the fields before the size of the data.
+const HEADER_LEN: usize = 36;
+/// The beginning of data that holds an iCalendar UID.
+const UID_MARKER: &[u8] = b"vCal-Uid\x01\x00\x00\x00";
+/// The highest number of separate occurrences that one response covers. Each rewrites the object.
+const MAX_ANSWERED_OCCURRENCES: usize = 100;
+
+/// Returns the GlobalObjectId of a meeting, or of its occurrence that originally falls on a date.
+pub fn global_object_id(uid: &str, occurrence: Option<Date>) -> Vec<u8> {
+    let mut id = decode_hex(uid).filter(|id| data(id).is_some()).unwrap_or_else(|| {
+        let data = [UID_MARKER, uid.as_bytes(), b"\0"].concat();
+        let size = u32::try_from(data.len()).unwrap_or(u32::MAX).to_le_bytes();
+        [CLASS_ID, &[0; HEADER_LEN - CLASS_ID.len()], &size, &data].concat()
+    });
+    let date = occurrence.map(|date| {
+        let [high, low] = date.year().to_be_bytes();
+        [high, low, date.month().unsigned_abs(), date.day().unsigned_abs()]
+    });
+    id.splice(INSTANCE_DATE, date.unwrap_or_default());
+    id
+}
+
+/// Returns the UID of the meeting that a GlobalObjectId identifies, or `None` if it is malformed.
+pub fn uid_of(id: &[u8]) -> Option<String> {
+    if let Some(uid) = data(id)?.strip_prefix(UID_MARKER) {
+        return String::from_utf8(uid.strip_suffix(b"\0").unwrap_or(uid).to_vec()).ok();
+    }
+    let byte = |(at, byte): (usize, &u8)| if INSTANCE_DATE.contains(&at) { 0 } else { *byte };
+    Some(id.iter().enumerate().map(byte).map(|byte| format!("{byte:02X}")).collect())
+}
+
+/// Returns the UID that a client means. Outlook sends a GlobalObjectId in hexadecimal, even one
+/// that only wraps the UID of an invitation.
+pub fn unwrap_uid(uid: &str) -> String {
+    let wrapped =
+        decode_hex(uid).filter(|id| data(id).is_some_and(|data| data.starts_with(UID_MARKER)));
+    wrapped
+        .and_then(|id| uid_of(&id))
+        .filter(|uid| !uid.is_empty())
+        .unwrap_or_else(|| uid.to_owned())
+}
+
+fn data(id: &[u8]) -> Option<&[u8]> {
+    let (size, data) = id.get(HEADER_LEN..)?.split_first_chunk()?;
+    let is_complete = usize::try_from(u32::from_le_bytes(*size)) == Ok(data.len());
+    (id.starts_with(CLASS_ID) && is_complete).then_some(data)
+}
+
+fn decode_hex(text: &str) -> Option<Vec<u8>> {
+    let (pairs, []) = text.as_bytes().as_chunks() else { return None };
+    let digit = |digit: u8| char::from(digit).to_digit(16);
+    pairs.iter().map(|&[high, low]| u8::try_from(digit(high)? * 16 + digit(low)?).ok()).collect()
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageKind {
+    Invitation,
+    /// A request for a meeting that has been rescheduled since the first invitation.
+    Update,
+    Cancellation,
+    Response(ParticipationStatus),
+}
+
+/// An iTIP message about an event.
+#[derive(Clone, Debug)]
+pub struct MeetingMessage {
+    pub kind: MessageKind,
+    /// The meeting, with the busy status that applies after acceptance.
+    pub appointment: Appointment,
+    /// Whether the message states the times, which a cancellation or a response need not do.
+    pub has_times: bool,
+    /// The original start if the message concerns a single occurrence.
+    pub occurrence: Option<i64>,
+}
+
+impl MeetingMessage {
+    /// Returns `None` if `content` is not a request, a cancellation or a response for an event.
+    pub fn read(content: &[u8], context: Context<'_>) -> Option<Self> {
+        let calendar = Calendar::parse(content).ok()?;
+        // The recipient's pending response must not count towards the busy status.
+        let event = Event::new(&calendar, Context { owner_addresses: &[], ..context }).ok()?;
+        let (mut appointment, item) = (event.appointment(), event.entry.base_component());
+        let kind = match calendar.root().text("METHOD")?.trim().to_ascii_uppercase().as_str() {
+            "REQUEST" if !event.has_start() => return None,
+            "REQUEST" if item.text("SEQUENCE").is_none_or(|n| n.trim() == "0") => {
+                MessageKind::Invitation
+            }
+            "REQUEST" => MessageKind::Update,
+            "CANCEL" => MessageKind::Cancellation,
+            "REPLY" => {
+                MessageKind::Response(match appointment.details.attendees.first()?.response {
+                    Response::Accepted => ParticipationStatus::Accepted,
+                    Response::Tentative => ParticipationStatus::Tentative,
+                    Response::Declined => ParticipationStatus::Declined,
+                    Response::NotResponded => return None,
+                })
+            }
+            _ => return None,
+        };
+        let intended = [
+            ("FREE", BusyStatus::Free),
+            ("BUSY", BusyStatus::Busy),
+            ("OOF", BusyStatus::OutOfOffice),
+        ];
+        let intended = intended
+            .iter()
+            .find(|(name, _)| item.has_value("X-MICROSOFT-CDO-INTENDEDSTATUS", name));
+        appointment.details.busy_status =
+            intended.map_or(appointment.details.busy_status, |(_, status)| *status);
+        let (has_times, occurrence) = (event.has_start(), event.own_original_start());
+        (!appointment.uid.is_empty()).then_some(Self { kind, appointment, has_times, occurrence })
+    }
+}
+
+fn owner(context: Context<'_>) -> CalendarOwner<'_> {
+    let Context { zones, now, owner_addresses: addresses, .. } = context;
+    CalendarOwner { addresses, zones, now, previous_stamp: None }
+}
+
+/// Returns the owner's copy of a meeting with a response to all of it, or to the occurrence with
+/// this original start.
+pub fn respond(
+    stored: &[u8],
+    response: ParticipationStatus,
+    occurrence: Option<i64>,
+    context: Context<'_>,
+) -> Result<Vec<u8>, AppointmentError> {
+    let calendar = Calendar::parse(stored)?;
+    let event = Event::new(&calendar, context)?;
+    if event.role() != Role::Attendee
+        || event.entry.base_component().has_value("STATUS", "CANCELLED")
+    {
+        return Err(AppointmentError::NotInvited);
+    }
+    let recurrence_id = occurrence.filter(|_| event.entry.is_recurring()).map(|start| {
+        let found =
+            event.entry.instance(event.key(start)).ok_or(AppointmentError::NoSuchOccurrence);
+        found.map(|one| one.instance.recurrence_id)
+    });
+    itip::with_partstat(&calendar, owner(context), response, recurrence_id.transpose()?)
+        .ok_or(AppointmentError::NoSuchOccurrence)
+}
+
+/// Returns the owner's copy of a meeting with a response to an invitation.
+///
+/// The invitation becomes that copy if there is none. It never changes an existing one: delivery
+/// has already applied it if its sender was authenticated.
+pub fn respond_to_invitation(
+    invitation: &[u8],
+    stored: Option<&[u8]>,
+    response: ParticipationStatus,
+    context: Context<'_>,
+) -> Result<Vec<u8>, AppointmentError> {
+    let message = Calendar::parse(invitation)?;
+    let organizer =
+        itip::organizer(&message).filter(|_| message.root().has_value("METHOD", "REQUEST"));
+    let organizer = organizer.ok_or(AppointmentError::NotInvited)?;
+    let Some(stored) = stored else {
+        return match itip::receive(&message, None, &organizer, owner(context)) {
+            ReceiveResult::Store { object, .. } => respond(&object, response, None, context),
+            ReceiveResult::Ignored(_) => Err(AppointmentError::NotInvited),
+        };
+    };
+    let calendar = Calendar::parse(stored)?;
+    if itip::organizer(&calendar) != Some(organizer) {
+        return Err(AppointmentError::NotInvited);
+    }
+    let Some(ids) = itip::recurrence_ids(&message, &calendar, context.zones) else {
+        return respond(stored, response, None, context);
+    };
+    let event = Event::new(&calendar, context)?;
+    if ids.len() > MAX_ANSWERED_OCCURRENCES {
+        return Err(AppointmentError::TooManyExceptions);
+    }
+    ids.into_iter().try_fold(stored.to_vec(), |content, id| {
+        respond(&content, response, Some(event.original_start(event.entry.to_key(id))), context)
+    })
+}
+
+#[cfg(test)]
+mod tests;
