@@ -1,0 +1,283 @@
+//! Tasks, mapped to VTODO.
+
+#[cfg(test)]
+mod tests;
+
+use jiff::civil::DateTime;
+use posthouse_groupware::{
+    Calendar, TimeZones,
+    js::{CalendarEntry, format_local_time, new_entry, parse_local_time},
+};
+use posthouse_mime::{ObjectKind, utc};
+use serde_json::{Value, json};
+
+use crate::{
+    appointment::Sensitivity,
+    merge::{MergeError, categories, replace_lines, set_categories, set_text, text},
+    message::Importance,
+    recurrence::{DAY, Recurrence},
+};
+
+/// A start or due time, which Exchange states twice. Both values are seconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TaskTime {
+    /// The wall-clock time of the user. A date is its midnight.
+    pub local: i64,
+    pub utc: i64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Task {
+    pub subject: String,
+    pub notes: String,
+    pub categories: Vec<String>,
+    pub importance: Importance,
+    pub sensitivity: Sensitivity,
+    pub start: Option<TaskTime>,
+    pub due: Option<TaskTime>,
+    /// The recurrence, if the task has one that Exchange can express.
+    pub recurrence: Option<Recurrence>,
+    pub is_complete: bool,
+    /// The time of completion, if it is known.
+    pub completed: Option<i64>,
+    /// The time of the first alarm that is displayed.
+    pub reminder: Option<i64>,
+}
+
+/// A change of a task. Whatever it does not name is kept.
+#[derive(Clone, Debug, Default)]
+pub struct TaskPatch {
+    pub subject: Option<String>,
+    pub notes: Option<String>,
+    pub categories: Option<Vec<String>>,
+    pub importance: Option<Importance>,
+    pub sensitivity: Option<Sensitivity>,
+    pub start: Option<Option<TaskTime>>,
+    pub due: Option<Option<TaskTime>>,
+    /// The removal of a recurrence does not affect a rule that Exchange cannot express.
+    pub recurrence: Option<Option<Recurrence>>,
+    pub is_complete: Option<bool>,
+    /// The time of completion. It applies when the task becomes complete.
+    pub completed: Option<i64>,
+    pub reminder: Option<Option<i64>>,
+}
+
+fn local_time(value: &Value) -> Option<i64> {
+    parse_local_time(text(value).trim_end_matches('Z'))
+}
+
+fn is_midnight(local: i64) -> bool {
+    local.rem_euclid(DAY) == 0
+}
+
+/// A JSCalendar task, with the time zones that its times depend on.
+struct Record<'z> {
+    json: Value,
+    zones: &'z TimeZones,
+}
+
+impl Record<'_> {
+    fn time(&self, name: &str) -> Option<TaskTime> {
+        let (local, user) = (local_time(&self.json[name])?, self.zones.default_zone());
+        let Some(zone) = self.json["timeZone"].as_str() else {
+            return Some(TaskTime { local, utc: user.to_utc(local) });
+        };
+        let utc = self.zones.by_name(zone).map_or(local, |zone| zone.to_utc(local));
+        Some(TaskTime { local: user.to_local(utc), utc })
+    }
+
+    /// Returns the local time from which a recurrence is counted.
+    fn anchor(&self) -> Option<i64> {
+        local_time(&self.json["start"]).or_else(|| local_time(&self.json["due"]))
+    }
+
+    fn recurrence(&self) -> Option<Recurrence> {
+        Recurrence::from_rule(&self.json["recurrenceRule"], self.anchor()?)
+    }
+
+    fn importance(&self) -> Importance {
+        match self.json["priority"].as_u64() {
+            Some(1..=4) => Importance::High,
+            Some(6..=9) => Importance::Low,
+            _ => Importance::Normal,
+        }
+    }
+
+    fn sensitivity(&self) -> Sensitivity {
+        match text(&self.json["privacy"]) {
+            "private" => Sensitivity::Private,
+            "secret" => Sensitivity::Confidential,
+            _ => Sensitivity::Normal,
+        }
+    }
+
+    fn is_complete(&self) -> bool {
+        self.json["progress"] == "completed"
+    }
+
+    /// Returns the key and the time of each alarm that is displayed.
+    fn reminders(&self) -> Vec<(String, i64)> {
+        let time = |trigger: &Value| {
+            let offset: jiff::Span = text(&trigger["offset"]).parse().ok()?;
+            let offset = offset.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?;
+            let (start, due) = (self.time("start"), self.time("due"));
+            let base = if trigger["relativeTo"] == "end" { due.or(start) } else { start.or(due) };
+            Some(base?.utc + offset.as_secs())
+        };
+        let alerts = self.json["alerts"].as_object().into_iter().flatten();
+        let displayed = alerts.filter(|(_, alert)| alert["action"] == "display");
+        let reminder = |(key, alert): (&String, &Value)| {
+            let trigger = &alert["trigger"];
+            Some((key.clone(), local_time(&trigger["when"]).or_else(|| time(trigger))?))
+        };
+        displayed.filter_map(reminder).collect()
+    }
+
+    fn set_time(&mut self, name: &str, new: Option<TaskTime>) {
+        let (old, user) = (self.time(name), self.zones.default_zone());
+        let Some(mut new) = new else {
+            self.json.as_object_mut().map(|all| all.remove(name));
+            return;
+        };
+        // Many clients know only dates, so midnight keeps the stored time of day.
+        if is_midnight(new.local) && old.is_none_or(|old| old.utc != new.utc) {
+            new.local += old.map_or(0, |old| old.local.rem_euclid(DAY));
+            new.utc = user.to_utc(new.local);
+        }
+        // A client in another time zone derives one of the two values from the other.
+        if old.is_some_and(|old| old.local == new.local || old.utc == new.utc) {
+            return;
+        }
+        if self.json["showWithoutTime"] == true || self.anchor().is_none() {
+            let is_date = is_midnight(new.local);
+            self.json["showWithoutTime"] = json!(is_date.then_some(true));
+            self.json["timeZone"] = json!(self.zones.default_iana_name().filter(|_| !is_date));
+        }
+        let local = match self.json["timeZone"].as_str() {
+            Some(zone) => self.zones.by_name(zone).map_or(new.utc, |zone| zone.to_local(new.utc)),
+            None => new.local,
+        };
+        self.json[name] = format_local_time(local).into();
+    }
+
+    fn set_recurrence(&mut self, old: Option<Recurrence>, new: Option<Recurrence>) {
+        match (old, new.zip(self.anchor())) {
+            (None, None) => {}
+            (Some(old), Some((new, start))) if old.is_equivalent(&new, start) => {}
+            (_, new) => self.json["recurrenceRule"] = json!(new.map(|(new, _)| new.to_rule())),
+        }
+    }
+
+    /// Establishes what RFC 5545 requires and Exchange does not: a recurring task has a start, and
+    /// no task is due before its start.
+    fn repair_times(&mut self) {
+        let due = self.json["due"].clone();
+        match (local_time(&self.json["start"]), local_time(&due)) {
+            (None, Some(_)) if !self.json["recurrenceRule"].is_null() => self.json["start"] = due,
+            (Some(from), Some(to)) if to.div_euclid(DAY) < from.div_euclid(DAY) => {
+                self.json["start"] = due;
+            }
+            (Some(from), Some(to)) if to < from => self.json["due"] = self.json["start"].clone(),
+            _ => {}
+        }
+    }
+
+    fn set_reminder(&mut self, new: Option<i64>) {
+        let all = self.reminders();
+        match (all.first(), new) {
+            (Some((_, old)), Some(new)) if *old == new => {}
+            (old, Some(new)) => {
+                let alert = &mut self.json["alerts"][old.map_or("new", |(key, _)| key.as_str())];
+                let trigger = json!({ "when": format_local_time(new) + "Z" });
+                *alert = json!({ "action": "display", "trigger": trigger });
+            }
+            // A further alarm would otherwise reappear as the reminder that was turned off.
+            (_, None) => all.iter().for_each(|(key, _)| self.json["alerts"][key] = Value::Null),
+        }
+    }
+}
+
+impl Task {
+    pub fn read(content: &[u8], zones: &TimeZones) -> Result<Self, MergeError> {
+        let calendar = Calendar::parse(content)?;
+        let entry = CalendarEntry::new(&calendar, zones).ok_or(MergeError::InvalidObject)?;
+        let record = Record { json: entry.to_json(), zones };
+        let completed = entry.base_component().text("COMPLETED").filter(|_| record.is_complete());
+        let completed = completed.and_then(|time| time.trim().trim_end_matches('Z').parse().ok());
+        Ok(Self {
+            subject: text(&record.json["title"]).to_owned(),
+            notes: text(&record.json["description"]).to_owned(),
+            categories: categories(&record.json),
+            importance: record.importance(),
+            sensitivity: record.sensitivity(),
+            start: record.time("start"),
+            due: record.time("due"),
+            recurrence: record.recurrence(),
+            is_complete: record.is_complete(),
+            completed: completed.map(|time: DateTime| utc::unix_seconds(time)),
+            reminder: record.reminders().first().map(|(_, time)| *time),
+        })
+    }
+}
+
+impl TaskPatch {
+    /// Returns a new iCalendar object with these values.
+    pub fn create(&self, uid: &str, zones: &TimeZones, now: i64) -> Result<Vec<u8>, MergeError> {
+        self.apply(&new_entry(ObjectKind::Task, uid, &json!({}), zones, now)?, zones, now)
+    }
+
+    /// Returns the changed object. If no value differs, these are the same bytes.
+    pub fn apply(
+        &self,
+        content: &[u8],
+        zones: &TimeZones,
+        now: i64,
+    ) -> Result<Vec<u8>, MergeError> {
+        let calendar = Calendar::parse(content)?;
+        let entry = CalendarEntry::new(&calendar, zones).ok_or(MergeError::InvalidObject)?;
+        let old = Record { json: entry.to_json(), zones };
+        let mut new = Record { json: old.json.clone(), zones };
+        self.write_details(&mut new);
+        self.start.iter().for_each(|time| new.set_time("start", *time));
+        self.due.iter().for_each(|time| new.set_time("due", *time));
+        self.recurrence.iter().for_each(|rule| new.set_recurrence(old.recurrence(), *rule));
+        if ["start", "due", "recurrenceRule"].iter().any(|name| old.json[name] != new.json[name]) {
+            new.repair_times();
+        }
+        // A relative alarm has moved with the times, so the reminder is compared last.
+        self.reminder.iter().for_each(|time| new.set_reminder(*time));
+        if new.json == old.json {
+            return Ok(content.to_vec());
+        }
+        let content = entry.update(&new.json, now)?;
+        let completed = self.completed.filter(|_| new.is_complete() && !old.is_complete());
+        Ok(match completed.and_then(|time| utc::format(time, "COMPLETED:%Y%m%dT%H%M%SZ")) {
+            Some(line) => replace_lines(&content, "VTODO", Some("COMPLETED"), &[line]),
+            None => content,
+        })
+    }
+
+    fn write_details(&self, record: &mut Record<'_>) {
+        set_text(&mut record.json, "title", self.subject.as_deref());
+        set_text(&mut record.json, "description", self.notes.as_deref());
+        self.categories.iter().for_each(|all| set_categories(&mut record.json, all));
+        if let Some(importance) = self.importance.filter(|new| *new != record.importance()) {
+            record.json["priority"] = match importance {
+                Importance::High => json!(1),
+                Importance::Normal => Value::Null,
+                Importance::Low => json!(9),
+            };
+        }
+        if let Some(sensitivity) = self.sensitivity.filter(|new| *new != record.sensitivity()) {
+            record.json["privacy"] = json!(match sensitivity {
+                Sensitivity::Normal => "public",
+                Sensitivity::Confidential => "secret",
+                Sensitivity::Private => "private",
+            });
+        }
+        if let Some(is_complete) = self.is_complete.filter(|new| *new != record.is_complete()) {
+            record.json["progress"] = json!(if is_complete { "completed" } else { "needs-action" });
+            record.json["percentComplete"] = json!(is_complete.then_some(100));
+        }
+    }
+}
