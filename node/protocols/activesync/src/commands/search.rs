@@ -1,0 +1,176 @@
+//! Search and Find (MS-ASCMD §2.2.1.16, §2.2.1.2) in the mail of one mailbox.
+
+mod keywords;
+mod query;
+
+use posthouse_exchange::message::Message;
+use posthouse_store::{Flags, Item};
+
+use self::query::{MailQuery, Page};
+use super::address_list;
+use crate::{
+    collection::{Class, MailFolder},
+    dates,
+    error::{Error, Result, status::SUCCESS},
+    items::mail,
+    options::{BodyPreference, BodyType, Options},
+    session::Session,
+    wbxml::{
+        Element, Tag,
+        tags::{air_sync, email, email2, find, item_operations, search},
+    },
+};
+
+/// A page ends early once it has this size.
+const MAX_PAGE_BYTES: usize = 4 << 20;
+/// The length of the body in a result if the client states no preference.
+const DEFAULT_BODY_BYTES: usize = 1024;
+const PREVIEW_CHARS: usize = 255;
+
+// The status codes of Search (MS-ASCMD §2.2.3.177.13) and Find (§2.2.3.177.2).
+const INVALID_REQUEST: u16 = 2;
+const FIND_FOLDER_SYNC_REQUIRED: u16 = 3;
+const SEARCH_TOO_COMPLEX: u16 = 8;
+const SEARCH_FOLDER_SYNC_REQUIRED: u16 = 11;
+
+pub(crate) async fn search(session: &Session, request: &Element) -> Result<Element> {
+    let store = request.child(search::Store).ok_or(Error::Malformed)?;
+    let name = store.text_of(search::Name).unwrap_or_default();
+    if name.eq_ignore_ascii_case("GAL") {
+        return address_list::search(session, request).await;
+    }
+    let result = match name.eq_ignore_ascii_case("Mailbox") {
+        true => search_mailbox(session, store).await,
+        false => Err(Error::Malformed),
+    };
+    let (status, content) = match result {
+        Ok(content) => (SUCCESS, content),
+        Err(Error::Malformed) => (INVALID_REQUEST, Vec::new()),
+        Err(Error::Conversion(_)) => (SEARCH_TOO_COMPLEX, Vec::new()),
+        Err(Error::NoSuchFolder) => (SEARCH_FOLDER_SYNC_REQUIRED, Vec::new()),
+        Err(error) => return Err(error),
+    };
+    let store = search::Store.of([search::Status.text(status)]).with_all(content);
+    Ok(search::Search.of([search::Status.text(SUCCESS), search::Response.of([store])]))
+}
+
+async fn search_mailbox(session: &Session, store: &Element) -> Result<Vec<Element>> {
+    let given = store.child(search::Options);
+    let query = MailQuery::parse(store.child(search::Query).ok_or(Error::Malformed)?, given)?;
+    let mut options = given.map(Options::parse).unwrap_or_default();
+    if options.bodies.is_empty() {
+        let text = BodyPreference::whole(BodyType::Text);
+        options.bodies.push(BodyPreference { truncation: Some(DEFAULT_BODY_BYTES), ..text });
+    }
+    let mut results = Results::default();
+    let page = query.run(session).await?;
+    for (folder, item) in &page.hits {
+        let result = mail::render(session, folder, item, &options).await.map(|properties| {
+            search::Result.of([
+                air_sync::Class.text(Class::Email.name()),
+                search::LongId.text(folder.server_id(item.uid)),
+                air_sync::CollectionId.text(&folder.id),
+                search::Properties.of(properties),
+            ])
+        });
+        if !results.add(result)? {
+            break;
+        }
+    }
+    Ok(results.finish(&page, search::Range, search::Total))
+}
+
+pub(crate) async fn find(session: &Session, request: &Element) -> Result<Element> {
+    let criteria = request.child(find::ExecuteSearch).ok_or(Error::Malformed)?;
+    if criteria.has(find::GalSearchCriterion) {
+        return address_list::find(session, request).await;
+    }
+    let (status, content) = match find_in_mailbox(session, criteria).await {
+        Ok(content) => (SUCCESS, content),
+        Err(Error::Malformed | Error::Conversion(_)) => (INVALID_REQUEST, Vec::new()),
+        Err(Error::NoSuchFolder) => (FIND_FOLDER_SYNC_REQUIRED, Vec::new()),
+        Err(error) => return Err(error),
+    };
+    let response =
+        find::Response.of([item_operations::Store.text("Mailbox"), find::Status.text(status)]);
+    Ok(find::Find.of([find::Status.text(SUCCESS), response.with_all(content)]))
+}
+
+async fn find_in_mailbox(session: &Session, criteria: &Element) -> Result<Vec<Element>> {
+    let criterion = criteria.child(find::MailBoxSearchCriterion).ok_or(Error::Malformed)?;
+    let query = criterion.child(find::Query).ok_or(Error::Malformed)?;
+    let page = MailQuery::parse(query, criterion.child(find::Options))?.run(session).await?;
+    let mut results = Results::default();
+    for (folder, item) in &page.hits {
+        if !results.add(find_result(session, folder, item).await)? {
+            break;
+        }
+    }
+    Ok(results.finish(&page, find::Range, find::Total))
+}
+
+async fn find_result(session: &Session, folder: &MailFolder, item: &Item) -> Result<Element> {
+    let received = dates::extended(item.received.seconds().try_into().unwrap_or(0));
+    let (is_read, is_draft) = (item.flags.system & Flags::SEEN != 0, mail::is_draft(folder, item));
+    let summarise = move |bytes: &[u8]| {
+        let message = Message::parse(bytes);
+        let properties = find::Properties.of([
+            email::Subject.text(&message.subject),
+            email::DateReceived.text(received),
+            email::DisplayTo.text(mail::names(&message.to)),
+            find::DisplayCc.text(mail::names(&message.cc)),
+            find::DisplayBcc.text(mail::names(&message.bcc)),
+            mail::importance(&message),
+            email::Read.flag(is_read),
+            email2::IsDraft.flag(is_draft),
+            find::Preview.text(message.preview(PREVIEW_CHARS)),
+            find::HasAttachments.flag(message.attachments().iter().any(|one| !one.is_inline)),
+        ]);
+        properties.with_all(mail::addresses(email::From, message.from.as_slice()))
+    };
+    let bytes = mail::read(session, folder, item).await?;
+    Ok(find::Result.of([
+        air_sync::Class.text(Class::Email.name()),
+        air_sync::ServerId.text(folder.server_id(item.uid)),
+        air_sync::CollectionId.text(&folder.id),
+        mail::compute(session, &bytes, summarise).await?,
+    ]))
+}
+
+/// The rendered results of a page.
+#[derive(Default)]
+struct Results {
+    elements: Vec<Element>,
+    size: usize,
+    /// The number of hits that the results cover, including those that were skipped.
+    covered: usize,
+}
+
+impl Results {
+    /// Adds a result, and returns whether there is room for another. A message that has been deleted
+    /// in the meantime or cannot be read is skipped.
+    fn add(&mut self, result: Result<Element>) -> Result<bool> {
+        self.covered += 1;
+        match result {
+            Ok(element) => {
+                self.size += element.size();
+                self.elements.push(element);
+            }
+            Err(Error::NoSuchItem | Error::Conversion(_)) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(self.size < MAX_PAGE_BYTES)
+    }
+
+    fn finish(mut self, page: &Page, range: Tag, total: Tag) -> Vec<Element> {
+        if self.covered > 0 {
+            self.elements.push(range.text(format!(
+                "{}-{}",
+                page.start,
+                page.start + self.covered - 1
+            )));
+        }
+        self.elements.push(total.text(page.total));
+        self.elements
+    }
+}

@@ -1,0 +1,126 @@
+//! Decides whether a request repeats an earlier submission.
+//!
+//! A ClientId alone cannot decide this: some clients reuse one for another message, and others
+//! choose a new one for each attempt. Submissions are therefore keyed by the device and the content,
+//! or by the device and the event for iMIP, and the note of each records how it was requested.
+
+use posthouse_cluster::Timestamp;
+use posthouse_store::DeliveryId;
+use serde::{Deserialize, Serialize};
+
+const HOUR_MILLIS: u64 = 3_600_000;
+const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
+/// The maximum number of messages in a day from one device about one event to the same recipients.
+const MAX_MEETING_MESSAGES: usize = 20;
+
+/// The hashes that are stored with a submission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Note {
+    pub(super) client_id: u64,
+    pub(super) message_id: Option<u64>,
+    pub(super) content: u64,
+}
+
+/// An earlier submission with the same key.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Earlier {
+    pub(super) id: DeliveryId,
+    pub(super) sent: Timestamp,
+    pub(super) note: Note,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    New,
+    Repeats(DeliveryId),
+    /// The device has sent too many messages about this event.
+    OverLimit,
+}
+
+/// Judges a request. `earlier` is ordered from oldest to newest.
+pub(super) fn judge(note: Note, is_meeting: bool, earlier: &[Earlier], now: Timestamp) -> Verdict {
+    let age = |one: &Earlier| now.0.saturating_sub(one.sent.0);
+    let is_same_request = |one: &&Earlier| {
+        let is_same_client_id = one.note.client_id == note.client_id;
+        one.note.content == note.content
+            && match one.note.message_id == note.message_id {
+                true => is_same_client_id || note.message_id.is_some(),
+                // The client has rebuilt the message for a retry, or reuses the ClientId much later.
+                false => is_same_client_id && age(one) < HOUR_MILLIS,
+            }
+    };
+    // Only the latest message about an event counts, so that a user can return to an earlier answer.
+    let same_meeting = earlier
+        .last()
+        .filter(|one| is_meeting && one.note.content == note.content && age(one) < DAY_MILLIS);
+    let recent = earlier.iter().filter(|one| age(one) < DAY_MILLIS).count();
+    match earlier.iter().find(is_same_request).or(same_meeting) {
+        Some(first) => Verdict::Repeats(first.id),
+        None if is_meeting && recent >= MAX_MEETING_MESSAGES => Verdict::OverLimit,
+        None => Verdict::New,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const REPEATS: Verdict = Verdict::Repeats(DeliveryId(0));
+
+    fn note(client_id: u64, message_id: u64, content: u64) -> Note {
+        Note { client_id, message_id: (message_id > 0).then_some(message_id), content }
+    }
+
+    fn judged(request: Note, is_meeting: bool, earlier: &[Note], age: u64) -> Verdict {
+        let entry = |(note, id): (&Note, u128)| Earlier {
+            id: DeliveryId(id),
+            sent: Timestamp(0),
+            note: *note,
+        };
+        let earlier: Vec<_> = earlier.iter().zip(0..).map(entry).collect();
+        judge(request, is_meeting, &earlier, Timestamp(age))
+    }
+
+    #[test]
+    fn a_retry_is_recognised_by_its_client_id_or_its_message_id() {
+        for (first, request, age, verdict) in [
+            (note(1, 1, 1), note(1, 1, 1), 3 * DAY_MILLIS, REPEATS),
+            (note(1, 0, 1), note(1, 0, 1), 3 * DAY_MILLIS, REPEATS),
+            (note(1, 1, 1), note(2, 1, 1), 3 * DAY_MILLIS, REPEATS),
+            (note(1, 1, 1), note(1, 2, 1), 1000, REPEATS),
+            (note(1, 1, 1), note(1, 2, 1), DAY_MILLIS, Verdict::New),
+            (note(1, 1, 1), note(2, 2, 1), 1000, Verdict::New),
+            (note(1, 0, 1), note(2, 0, 1), 1000, Verdict::New),
+        ] {
+            assert_eq!(judged(request, false, &[first], age), verdict, "{first:?} {request:?}");
+        }
+    }
+
+    #[test]
+    fn a_reused_client_id_does_not_suppress_a_different_message() {
+        assert_eq!(judged(note(1, 1, 2), true, &[note(1, 1, 1)], 0), Verdict::New);
+    }
+
+    #[test]
+    fn an_invitation_that_a_phone_sends_again_and_again_goes_out_once_a_day() {
+        let (first, again) = (note(1, 1, 1), note(2, 2, 1));
+        assert_eq!(judged(again, true, &[first], 23 * HOUR_MILLIS), REPEATS);
+        assert_eq!(judged(again, true, &[first], DAY_MILLIS), Verdict::New);
+    }
+
+    #[test]
+    fn a_user_can_return_to_an_earlier_answer() {
+        assert_eq!(judged(note(3, 3, 1), true, &[note(1, 1, 1), note(2, 2, 2)], 0), Verdict::New);
+    }
+
+    #[test]
+    fn messages_about_one_event_are_limited_per_day() {
+        let earlier: Vec<_> = (1..=20).map(|n| note(n, n, n)).collect();
+        let next = note(21, 21, 21);
+        assert_eq!(judged(next, true, &earlier[1..], 0), Verdict::New);
+        assert_eq!(judged(next, true, &earlier, 0), Verdict::OverLimit);
+        assert_eq!(judged(next, true, &earlier, DAY_MILLIS), Verdict::New);
+        assert_eq!(judged(note(1, 1, 1), true, &earlier, 0), REPEATS);
+    }
+}

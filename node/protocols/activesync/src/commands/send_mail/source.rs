@@ -1,0 +1,118 @@
+//! The message or event to which SmartReply and SmartForward refer.
+
+use bytes::Bytes;
+use posthouse_exchange::message::ResponseKind;
+use posthouse_groupware::{
+    Calendar, imip,
+    itip::{self, ItipMessage, ItipMethod},
+};
+use posthouse_store::Uid;
+
+use super::submission::SUBMISSION_FAILED;
+use crate::{
+    collection::{Class, Collection, MailFolder, ObjectFolder, collection_of},
+    error::{Error, Result},
+    items::mail,
+    session::Session,
+    wbxml::{Element, tags::compose},
+};
+
+pub(super) struct Source<'a> {
+    /// The id of the item, which includes that of its folder.
+    pub(super) item: &'a str,
+    is_occurrence: bool,
+}
+
+pub(super) struct Original {
+    /// The message to include. It is empty for a reply to an event.
+    pub(super) bytes: Bytes,
+    /// The location of the message, or `None` for an event.
+    pub(super) stored: Option<(MailFolder, Uid)>,
+}
+
+impl<'a> Source<'a> {
+    pub(super) fn parse(request: &'a Element) -> Result<Self> {
+        let source = request.child(compose::Source).ok_or(Error::Malformed)?;
+        let item = source.text_of(compose::LongId).or_else(|| source.text_of(compose::ItemId));
+        Ok(Self {
+            item: item.ok_or(Error::Malformed)?,
+            is_occurrence: source.has(compose::InstanceId),
+        })
+    }
+
+    pub(super) async fn load(&self, session: &Session, kind: ResponseKind) -> Result<Original> {
+        match session.collection(collection_of(self.item)).await? {
+            Collection::Mail(folder) => {
+                let item = folder.item(session, folder.uid(self.item)?).await?;
+                let bytes = mail::read(session, &folder, &item).await?;
+                Ok(Original { bytes, stored: Some((folder, item.uid)) })
+            }
+            Collection::Objects(folder) if folder.class() == Class::Calendar => {
+                let bytes = match kind {
+                    ResponseKind::Reply => Bytes::new(),
+                    // Forwarding the series would disclose more than the user has selected.
+                    ResponseKind::Forward if self.is_occurrence => {
+                        return Err(Error::Status(SUBMISSION_FAILED));
+                    }
+                    ResponseKind::Forward => invitation(session, folder, self.item).await?,
+                };
+                Ok(Original { bytes, stored: None })
+            }
+            _ => Err(Error::NoSuchItem),
+        }
+    }
+}
+
+/// Builds the invitation for an event, as far as the user may see the event.
+async fn invitation(session: &Session, folder: ObjectFolder, server_id: &str) -> Result<Bytes> {
+    let object = folder.object(session, folder.object_id(server_id)?).await?;
+    let now = session.now();
+    let build = move |service: &posthouse_calendar::CalendarService| {
+        let content = folder.view.visible_content(&object);
+        let event =
+            Calendar::parse(&content).map_err(|_| Error::conversion("the event is not valid"))?;
+        let owner = || service.addresses(folder.view.owner).into_iter().next();
+        let request = ItipMessage {
+            method: ItipMethod::Request,
+            is_update: false,
+            from: itip::organizer(&event).or_else(owner).unwrap_or_default(),
+            sent_by: None,
+            to: itip::attendees(&event),
+            object: as_request(&content),
+        };
+        Ok(imip::build_email(&request, &service.time_zones(&folder.view), now, "").into())
+    };
+    session.server.calendar.compute(false, build).await
+}
+
+/// Adds METHOD to a stored event, and removes its alarms, which are the owner's own.
+fn as_request(event: &[u8]) -> Vec<u8> {
+    let (mut out, mut is_in_alarm) = (Vec::new(), false);
+    for line in event.split_inclusive(|byte| *byte == b'\n') {
+        let is = |text: &str| line.trim_ascii_end().eq_ignore_ascii_case(text.as_bytes());
+        is_in_alarm |= is("BEGIN:VALARM");
+        if !is_in_alarm {
+            out.extend_from_slice(line);
+        }
+        is_in_alarm &= !is("END:VALARM");
+        if is("BEGIN:VCALENDAR") {
+            out.extend_from_slice(b"METHOD:REQUEST\r\n");
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_forwarded_event_is_a_request_without_alarms() {
+        let stored = "BEGIN:VCALENDAR\r\nBEGIN:VEVENT\r\nBEGIN:VALARM\r\nTRIGGER:-PT5M\r\n\
+                      END:VALARM\r\nUID:1\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n";
+        assert_eq!(
+            String::from_utf8(as_request(stored.as_bytes())).unwrap(),
+            "BEGIN:VCALENDAR\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\nUID:1\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n"
+        );
+    }
+}

@@ -1,0 +1,248 @@
+//! Drafts, which clients of version 16 add, change and send through Sync. A client supplies either
+//! a complete MIME message or single fields.
+
+use bytes::Bytes;
+use posthouse_exchange::message::{
+    BodyFormat, DraftPatch, Importance, Mailbox, Message, NewAttachment, complete_header,
+};
+use posthouse_store::{Flags, FolderUse, NewItem, Response, Uid};
+
+use super::{
+    compute, file_reference, flags, is_draft, parse_file_reference, read,
+    render::{METHOD_MESSAGE, conversation},
+    step_id,
+    transfer::{append, removal},
+};
+use crate::{
+    collection::MailFolder,
+    commands::send_mail::submission::{Attempt, origin},
+    error::{Error, Result},
+    options::BodyType,
+    request_line::Version,
+    session::Session,
+    wbxml::{
+        Element, Tag,
+        tags::{air_sync, base, email, email2},
+    },
+};
+
+/// The elements of `ApplicationData` that change the content of a draft.
+const CONTENT_TAGS: [Tag; 8] = [
+    email::To,
+    email::Cc,
+    email2::Bcc,
+    email::ReplyTo,
+    email::Subject,
+    email::Importance,
+    base::Body,
+    base::Attachments,
+];
+
+/// The result of adding a draft.
+pub(crate) struct AddedDraft {
+    pub(crate) uid: Uid,
+    /// The children of `ApplicationData` in the response.
+    pub(crate) data: Vec<Element>,
+}
+
+/// The content of a Sync `Add` or `Change` command.
+#[derive(Default)]
+pub(super) struct DraftEdit {
+    /// The message that replaces the stored draft before the patch is applied.
+    pub(super) mime: Option<Bytes>,
+    pub(super) patch: DraftPatch,
+    /// The client's id for each added attachment.
+    client_ids: Vec<String>,
+}
+
+/// Returns whether a Sync `Change` command edits or sends a draft.
+pub(super) fn is_edit(version: Version, command: &Element) -> bool {
+    let data = command.child(air_sync::ApplicationData);
+    let has_content = data.is_some_and(|data| CONTENT_TAGS.iter().any(|tag| data.has(*tag)));
+    version >= Version::V16_1 && (has_content || is_send(command))
+}
+
+/// The schema places `Send` beside `ApplicationData`, but some clients put it inside.
+fn is_send(command: &Element) -> bool {
+    command.has(email2::Send) || command.at(&[air_sync::ApplicationData, email2::Send]).is_some()
+}
+
+/// Returns whether a Sync `Add` command may create a message in a folder with this use. Samsung's
+/// client also uploads text messages, which are not mail.
+pub(super) fn may_add(version: Version, purpose: FolderUse, command: &Element) -> bool {
+    let is_mail = command.text_of(air_sync::Class).is_none_or(|class| class == "Email");
+    version >= Version::V16_1 && purpose == FolderUse::Drafts && is_mail
+}
+
+/// Executes a Sync `Add` command, including its `Send`. Sync has checked that the folder is
+/// writable. A repeated command has the same `operation` id.
+pub(crate) async fn add(
+    session: &Session,
+    folder: &MailFolder,
+    command: &Element,
+    operation: u128,
+) -> Result<AddedDraft> {
+    if !may_add(session.version(), folder.folder.purpose, command) {
+        return Err(Error::conversion("only drafts can be added to a mail folder"));
+    }
+    let edit = DraftEdit::parse(command, "")?;
+    let contents = edit.patch.added_attachments.iter().map(|new| blake3::hash(&new.content));
+    let added: Vec<_> = edit.client_ids.iter().cloned().zip(contents).collect();
+    let draft = edit.compose(session, Bytes::new(), operation).await?;
+    let flags = flags::apply(command, Flags { system: Flags::SEEN, keywords: Vec::new() });
+    // The draft is stored first, so that the user still has it if sending is refused.
+    let uid = store(session, folder, draft.clone(), flags, operation).await?;
+    if is_send(command) {
+        send(session, draft.clone(), operation).await?;
+        session.request(removal(folder, &[uid])).await?;
+    }
+    let (server_id, now) = (folder.server_id(uid), session.server.env.clock.now().seconds());
+    let data = compute(session, &draft, move |draft| {
+        let draft = Message::parse(draft);
+        let attachments = attachment_references(&draft, &server_id, added);
+        attachments.into_iter().chain(conversation(&draft, now)).collect()
+    });
+    Ok(AddedDraft { uid, data: data.await? })
+}
+
+/// Replaces a draft with its changed version, or sends it.
+pub(super) async fn change(
+    session: &Session,
+    folder: &MailFolder,
+    uid: Uid,
+    command: &Element,
+    operation: u128,
+) -> Result<()> {
+    match folder.item(session, uid).await {
+        Ok(item) if is_draft(folder, &item) => {
+            let edit = DraftEdit::parse(command, &folder.server_id(uid))?;
+            let draft =
+                edit.compose(session, read(session, folder, &item).await?, operation).await?;
+            if is_send(command) {
+                send(session, draft, operation).await?;
+            } else {
+                store(session, folder, draft, flags::apply(command, item.flags), operation).await?;
+            }
+        }
+        Ok(_) => return Err(Error::conversion("only the content of a draft can be changed")),
+        Err(Error::NoSuchItem) => {}
+        Err(error) => return Err(error),
+    }
+    // If the draft was gone already, the response tells whether an earlier attempt has removed it.
+    let id = step_id(session, operation, "remove");
+    match session.request_once(id, removal(folder, &[uid])).await? {
+        Response::Expunged { uids, .. } if uids.is_empty() => Err(Error::NoSuchItem),
+        _ => Ok(()),
+    }
+}
+
+async fn store(
+    session: &Session,
+    folder: &MailFolder,
+    draft: Bytes,
+    mut flags: Flags,
+    operation: u128,
+) -> Result<Uid> {
+    flags.system |= Flags::DRAFT;
+    let (message, received) = (posthouse_store::Message(draft), session.server.env.clock.now());
+    let (messages, id) =
+        (vec![NewItem { message, flags, received }], step_id(session, operation, "store"));
+    append(session, folder, messages, id).await
+}
+
+async fn send(session: &Session, draft: Bytes, operation: u128) -> Result<()> {
+    let sent = async {
+        let attempt = Attempt::begin(session, &operation.to_be_bytes(), "", &draft).await?;
+        attempt.send(session, draft, true).await
+    };
+    // Sync has no item status for a refused message, and the other commands must still be answered.
+    sent.await.map_err(|error| match error {
+        Error::Status(status) => Error::conversion(format!("sending failed with status {status}")),
+        other => other,
+    })
+}
+
+/// Tells the client the `FileReference` of each attachment that it has added. Inline parts precede
+/// the others in the message, so the attachments are matched by the hash of their content.
+fn attachment_references(
+    draft: &Message<'_>,
+    server_id: &str,
+    mut added: Vec<(String, blake3::Hash)>,
+) -> Option<Element> {
+    let mut references = Vec::new();
+    for attachment in draft.attachments() {
+        let hash = blake3::hash(&draft.content_of(&attachment));
+        if let Some(index) = added.iter().position(|(_, content)| *content == hash) {
+            references.push(base::Attachment.of([
+                base::ClientId.text(added.remove(index).0),
+                base::FileReference.text(file_reference(server_id, attachment.number)),
+            ]));
+        }
+    }
+    (!references.is_empty()).then(|| base::Attachments.of(references))
+}
+
+impl DraftEdit {
+    /// Reads a command for the draft with this id. A new draft has an empty id.
+    pub(super) fn parse(command: &Element, server_id: &str) -> Result<Self> {
+        let mut edit = Self::default();
+        let Some(data) = command.child(air_sync::ApplicationData) else { return Ok(edit) };
+        let patch = &mut edit.patch;
+        [patch.to, patch.cc, patch.bcc, patch.reply_to] =
+            [email::To, email::Cc, email2::Bcc, email::ReplyTo]
+                .map(|tag| data.text_of(tag).map(Mailbox::parse_list));
+        patch.subject = data.text_of(email::Subject).map(str::to_owned);
+        patch.importance = data.parse::<u8>(email::Importance).map(|value| match value {
+            0 => Importance::Low,
+            2 => Importance::High,
+            _ => Importance::Normal,
+        });
+        if let Some(body) = data.child(base::Body) {
+            let content = body.child(base::Data).map(Element::as_bytes).unwrap_or_default();
+            let text = || String::from_utf8_lossy(content).into_owned();
+            match BodyType::of(body).ok_or_else(|| Error::conversion("unknown body type"))? {
+                BodyType::Text => patch.body = Some((BodyFormat::Text, text())),
+                BodyType::Html => patch.body = Some((BodyFormat::Html, text())),
+                BodyType::Mime => edit.mime = Some(Bytes::copy_from_slice(content)),
+            }
+        }
+        for change in data.child(base::Attachments).map(Element::children).unwrap_or_default() {
+            edit.parse_attachment_change(change, server_id)?;
+        }
+        Ok(edit)
+    }
+
+    fn parse_attachment_change(&mut self, change: &Element, server_id: &str) -> Result<()> {
+        let text = |tag| change.text_of(tag).filter(|text| !text.is_empty()).map(str::to_owned);
+        if change.tag == base::Add {
+            let is_message = change.parse(base::Method) == Some(METHOD_MESSAGE);
+            let media_type = is_message.then(|| "message/rfc822".to_owned());
+            self.client_ids.push(text(base::ClientId).ok_or(Error::Malformed)?);
+            self.patch.added_attachments.push(NewAttachment {
+                name: text(base::DisplayName).unwrap_or_default(),
+                media_type: media_type.or_else(|| text(base::ContentType)).unwrap_or_default(),
+                content: change.child(base::Content).ok_or(Error::Malformed)?.as_bytes().to_vec(),
+                content_id: text(base::ContentId),
+                content_location: text(base::ContentLocation),
+                is_inline: change.flag_of(base::IsInline).unwrap_or(false),
+            });
+        } else if change.tag == base::Delete && self.mime.is_none() {
+            let reference = change.text_of(base::FileReference).and_then(parse_file_reference);
+            let own = reference.filter(|(id, _)| *id == server_id);
+            let (_, number) =
+                own.ok_or_else(|| Error::conversion("the draft has no such attachment"))?;
+            self.patch.removed_attachments.push(number);
+        }
+        Ok(())
+    }
+
+    /// Returns the draft that results from editing `stored`.
+    async fn compose(self, session: &Session, stored: Bytes, operation: u128) -> Result<Bytes> {
+        let (draft, origin) = (self.mime.unwrap_or(stored), origin(session, operation));
+        let compose = move || {
+            let edited = self.patch.apply(&Message::parse(&draft));
+            complete_header(&Message::parse(&edited), &origin).into()
+        };
+        session.server.env.blocking(compose).await.map_err(Error::Unavailable)
+    }
+}
