@@ -128,7 +128,7 @@ export async function signOn(page, url, name, password) {
 
 /** The pages of the administration by the areas of its menu. */
 const AREAS = {
-  "Accounts": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Retained mailboxes", "Global address list", "Migration"],
+  "Accounts": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Retained mailboxes", "Mobile devices", "Outlook setup", "Global address list", "Migration"],
   "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Spam and antivirus", "Outbound mail", "Limits", "Retention", "Statistics"],
   "Archive": ["Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],

@@ -60,7 +60,7 @@ test("a calendar is made, filled from a file, shared with a colleague, and expor
   assert.equal((await download).suggestedFilename(), "calendar.ics");
   await dialog.getByRole("button", { name: "Cancel" }).click();
   const profile = page.waitForEvent("download");
-  await page.getByRole("link", { name: "Set up iPhone, iPad or Mac" }).click();
+  await page.getByRole("link", { name: "Set up Mac" }).click();
   assert.equal((await profile).suggestedFilename(), "posthouse.mobileconfig");
   await shot(page, "account-calendars");
   await page.getByRole("button", { name: "QR code" }).click();

@@ -414,6 +414,11 @@ fn webmail_reads_sorts_and_searches_mail() -> Result<()> {
 }
 
 #[test]
+fn web_ui_manages_mobile_devices_and_client_setup() -> Result<()> {
+    run_webmail_scenarios("devices.test.js")
+}
+
+#[test]
 fn web_ui_recovers_deleted_items_and_retained_mailboxes() -> Result<()> {
     run_webmail_scenarios("keeping.test.js")
 }

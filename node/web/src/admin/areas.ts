@@ -30,6 +30,8 @@ export const AREAS: Area[] = [
     { to: "/shared-mailboxes", label: t("Shared mailboxes"), needs: "seeAccounts" },
     { to: "/public-folders", label: t("Public folders"), needs: "seeAccounts" },
     { to: "/kept", label: t("Retained mailboxes"), needs: "seeAccounts" },
+    { to: "/devices", label: t("Mobile devices"), needs: "seeAccounts" },
+    { to: "/outlook", label: t("Outlook setup"), needs: "read" },
     { to: "/address-book", label: t("Global address list"), needs: "read" },
     { to: "/moving", label: t("Migration"), needs: "full" },
   ] },

@@ -22,6 +22,7 @@ import { ClientCertificatesPage } from "./pages/client-certificates";
 import { ClusterPage } from "./pages/cluster/cluster";
 import { ConnectionsPage } from "./pages/connections/connections";
 import { ContactsPage } from "./pages/contacts";
+import { DevicesPage } from "./pages/devices/devices";
 import { DomainsPage } from "./pages/domains";
 import { FailuresPage } from "./pages/failures";
 import { FiguresPage } from "./pages/figures";
@@ -36,6 +37,7 @@ import { MessagesPage } from "./pages/messages";
 import { MovingPage } from "./pages/moving/moving";
 import { NetworksPage } from "./pages/networks";
 import { NotFoundPage } from "./pages/not-found";
+import { OutlookPage } from "./pages/outlook";
 import { PublicFoldersPage } from "./pages/public-folders";
 import { QueuePage } from "./pages/queue";
 import { RecordsPage } from "./pages/records";
@@ -75,6 +77,8 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/shared-mailboxes", component: SharedMailboxesPage }),
   createRoute({ getParentRoute: () => shell, path: "/public-folders", component: PublicFoldersPage }),
   createRoute({ getParentRoute: () => shell, path: "/kept", component: KeptPage }),
+  createRoute({ getParentRoute: () => shell, path: "/devices", component: DevicesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/outlook", component: OutlookPage }),
   createRoute({ getParentRoute: () => shell, path: "/keeping", component: KeepingPage }),
   createRoute({ getParentRoute: () => shell, path: "/sharing", component: SharingPage }),
   createRoute({ getParentRoute: () => shell, path: "/domains", component: DomainsPage }),

@@ -13,6 +13,8 @@ const TOPICS: Record<string, string> = {
   "/shared-mailboxes": "guide/shared-mailboxes#add-a-shared-mailbox",
   "/public-folders": "guide/shared-mailboxes#add-a-public-folder",
   "/kept": "guide/offboarding#manage-retained-mailboxes",
+  "/devices": "guide/mobile-devices",
+  "/outlook": "guide/outlook",
   "/address-book": "guide/address-list",
   "/moving": "guide/migrate-imap",
   "/domains": "guide/groups-and-aliases#add-a-domain-or-a-domain-alias",

@@ -19,7 +19,7 @@ const TOPICS: Record<Topic, { label: string; description: string }> = {
   directories: { label: t("Directory connections"), description: t("Closed connections and unavailable change notifications") },
   cluster: { label: t("Cluster"), description: t("Connections between nodes, join requests and deferred tasks") },
 };
-const DURATIONS = [
+export const DURATIONS = [
   { value: "15", label: t("15 minutes") },
   { value: "60", label: t("1 hour") },
   { value: "1440", label: t("24 hours") },

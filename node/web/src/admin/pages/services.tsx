@@ -26,7 +26,7 @@ const SERVICES: Record<string, { title: string; access: (typeof ACCESS_RULES)[] 
   ldap: { title: t("LDAP address list"), access: [ACCESS_RULES] },
   ldaps: { title: t("LDAP address list"), access: [ACCESS_RULES] },
   http: { title: t("Redirect to HTTPS"), access: [] },
-  https: { title: t("Webmail, DAV and JMAP"), access: [ACCESS_RULES, ADMIN_ACCESS] },
+  https: { title: t("Webmail, DAV, JMAP and ActiveSync"), access: [ACCESS_RULES, ADMIN_ACCESS] },
   admin: { title: t("Admin console"), access: [ADMIN_ACCESS] },
   nodes: { title: t("Cluster traffic"), access: [{ to: "/cluster", label: t("Cluster") }] },
 };

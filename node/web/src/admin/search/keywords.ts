@@ -14,6 +14,8 @@ const KEYWORDS: Record<string, string> = {
   "/shared-mailboxes": "shared mailbox, team mailbox, Full Access, freigegebenes Postfach, Funktionspostfach, Gruppenpostfach, Vollzugriff",
   "/public-folders": "public folders, öffentliche Ordner",
   "/kept": "retained mailboxes, inactive mailbox, deleted user, leaver, offboarding, inaktives Postfach, gelöschter Benutzer, Austritt",
+  "/devices": "ActiveSync, EAS, phone, smartphone, tablet, iPhone, iPad, Android, lost phone, remote wipe, quarantine, MDM, protocol trace, Mobilgeräte, Handy, Telefon, Fernlöschung, Quarantäne",
+  "/outlook": "Outlook profile, Group Policy, GPO, PRF, free/busy, availability, Outlook-Profil, Gruppenrichtlinie, Frei/Gebucht, Verfügbarkeit",
   "/address-book": "global address list, GAL, LDAP, address book, globale Adressliste, Adressbuch",
   "/moving": "migration, import mail, IMAP sync, cutover, Exchange, Kerio Connect, Microsoft 365, Office 365, Umzug",
   "/domains": "accepted domains, domain alias, split domain, add domain, add a domain, new domain, Domänen, Domäne hinzufügen",
@@ -59,6 +61,8 @@ const KEYWORDS: Record<string, string> = {
   "/sorting": "out of office, OOF, vacation, automatic replies, inbox rules, Sieve, Abwesenheitsnotiz, Urlaub, automatische Antworten, Posteingangsregeln",
   "/sharing": "share calendar, folder permissions, Kalender freigeben, Ordnerberechtigungen",
 
+  "activesync.max_heartbeat_seconds": "Direct Push, Ping",
+  "activesync.policy.pin_required": "passcode, screen lock, mobile device mailbox policy, Gerätecode, Bildschirmsperre, Geräterichtlinie",
   "attachments.programs": "block attachments, exe, file types, Anhänge blockieren, Anlagenfilter, Dateitypen",
   "auth.lockout.account_failures": "lockout, Kontosperrung",
   "auth.password.max_age_days": "password expiry, Passwortablauf, Kennwortalter",

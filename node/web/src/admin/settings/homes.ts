@@ -15,6 +15,25 @@ export interface Section {
 }
 
 export const SECTIONS: Section[] = [
+  { at: "/devices", title: "Exchange ActiveSync", settings: {
+    "activesync.enabled": [t("Enable ActiveSync"), t("If this is off, devices receive neither data nor wipe requests. Use access rules to restrict ActiveSync to groups or networks.")],
+    "activesync.new_devices": [t("Action for new devices"), t("A quarantined device receives no items until an administrator allows it. Known devices keep their state.")],
+    "activesync.max_devices": [t("Maximum devices per user"), ""],
+    "activesync.inactive_days": [t("Remove inactive devices after"), t("Blocked devices and devices with a wipe request are kept. With 0, no device is removed.")],
+    "activesync.wipe_leavers": [t("Wipe the account from the devices of disabled users"), t("An account-only wipe is requested for all devices of a user who is disabled or has expired.")],
+    "activesync.max_heartbeat_seconds": [t("Maximum push heartbeat interval"), t("A push request (Ping) waits for changes for up to this time. Keep it below the idle timeout of firewalls and load balancers.")],
+  } },
+  { at: "/devices", title: t("Device policy"), settings: {
+    "activesync.policy.pin_required": [t("Require a device PIN"), t("Devices must be locked with a PIN or password. The next three settings apply only if this is on.")],
+    "activesync.policy.pin_min_length": [t("Minimum PIN length"), ""],
+    "activesync.policy.allow_simple_pin": [t("Allow simple PINs"), t("Examples are 1111 and 1234.")],
+    "activesync.policy.lock_minutes": [t("Lock an idle device after"), t("With 0, the user chooses the time.")],
+    "activesync.policy.encryption_required": [t("Require device encryption"), ""],
+    "activesync.policy.allow_non_provisionable": [t("Allow non-provisionable devices"), t("Clients may synchronise even if they do not apply the required PIN or encryption. Outlook for Windows is such a client.")],
+  } },
+  { at: "/outlook", title: t("Free/busy publishing"), settings: {
+    "calendar.publish_free_busy": [t("Publish free/busy times"), t("Anyone who knows the URL can read the busy times of users and rooms without signing in. Subjects and other details are not published.")],
+  } },
   { at: "/address-book", title: t("Visibility and sorting"), settings: {
     "ldap.own_domain_only": [t("Restrict to the user’s own domain"), t("Users see only the users, contacts, groups and rooms of their own domain. Use this if several organisations share the server.")],
     "ldap.sort_language": [t("Sort language"), t("Enter a language tag, such as de or de-u-co-phonebk. If empty, a language-neutral order is used.")],

@@ -29,6 +29,7 @@ const CHOICES: Record<string, Record<string, string>> = {
   "smtp.mta_sts": { none: t("No policy"), testing: t("Testing (report TLS failures)"), enforce: t("Enforce (require TLS)") },
   "smtp.subaddress_sign": { "": t("No separator") },
   "clients.autoconfig_kerberos": { first: t("Kerberos first"), last: t("Password first"), off: t("Password only") },
+  "activesync.new_devices": { allow: t("Allow|device"), quarantine: t("Quarantine|device"), block: t("Block|device") },
   "auth.scram": { auto: t("If it works for all users"), always: t("Always"), never: t("Never") },
 };
 

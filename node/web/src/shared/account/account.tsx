@@ -13,7 +13,8 @@ import { Calendars } from "../parts/sharing/calendars";
 import { OWN } from "../parts/sharing/home";
 import { rightsLabel, useSession, type WhoAmI } from "../session";
 import { Failures } from "../parts/failures";
-import { Devices } from "./devices";
+import { ClientSetup } from "./client-setup";
+import { OwnDevices } from "./own-devices";
 import { OwnPasskeys } from "./passkeys";
 import { ChangePassword } from "./password";
 import { Rooms } from "./rooms";
@@ -39,7 +40,9 @@ export function AccountPage({ about, ...leaving }: Leaving & { about?: ReactNode
           ))}
         </SimpleGrid>
       </Paper>
-      <Calendars home={OWN} actions={<Devices />} />
+      {session.mail && <ClientSetup address={session.mail} />}
+      <OwnDevices />
+      <Calendars home={OWN} />
       <Rooms />
       <Credentials session={session} />
       <MoveOut of="/session" title={t("Export your data")} text={t("Download your mail, calendars and contacts as one ZIP file.")} />

@@ -12,6 +12,8 @@ export function RemoveButton(props: {
   remove: () => Promise<unknown>;
   onRemoved: () => void;
   label?: string;
+  /** The question, if it is not the label followed by `what`. */
+  title?: string;
 }) {
   const [asking, setAsking] = useState(false);
   const queries = useQueryClient();
@@ -26,7 +28,7 @@ export function RemoveButton(props: {
   return (
     <>
       <Button color="red" variant="light" flex="none" onClick={() => { removal.reset(); setAsking(true); }}>{props.label ?? t("Remove")}</Button>
-      <Confirm opened={asking} title={t("{action} {what}?", { action: props.label ?? t("Remove"), what: props.what })} action={props.label ?? t("Remove")} busy={removal.isPending}
+      <Confirm opened={asking} title={props.title ?? t("{action} {what}?", { action: props.label ?? t("Remove"), what: props.what })} action={props.label ?? t("Remove")} busy={removal.isPending}
         error={removal.error} onConfirm={() => removal.mutate()} onClose={() => setAsking(false)}>
         <Text component="div">{props.consequence}</Text>
       </Confirm>

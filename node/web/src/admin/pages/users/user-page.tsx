@@ -21,6 +21,7 @@ import { PersonFields } from "../../parts/person";
 import { LIVE } from "../cluster/cluster";
 import { MailboxPlace } from "../cluster/mailbox";
 import { UserConnections } from "../connections/user-connections";
+import { UserDevices } from "../devices/user-devices";
 import { MailRules } from "./mail-rules";
 import { Photo } from "./photo";
 import { LimitFields, NameFields, useProfileSection } from "./profile";
@@ -136,6 +137,7 @@ function useTabs(user: User): UserTab[] {
     { id: "forwarding", label: t("Forwarding and out of office"), content: <MailRules id={user.id} readOnly={readOnly} /> },
     { id: "sign-in", label: t("Sign-in"), content: <Card><SignOn user={user} /></Card>, hidden: readOnly },
     { id: "sessions", label: t("Sessions"), content: <UserConnections user={user} />, hidden: user.purpose !== "person", transient: true },
+    { id: "devices", label: t("Mobile devices"), content: <UserDevices user={user} />, hidden: user.purpose !== "person", transient: true },
     { id: "sharing", label: t("Sharing"), content: <Sharing user={user} />, hidden: readOnly },
     { id: "recoverable-items", label: t("Recoverable items"), content: <Card><Bin home={home} /></Card>, hidden: readOnly, transient: true },
     { id: "retention", label: t("Retention"), content: <Card><Keeping at={home} readOnly={readOnly} /></Card> },

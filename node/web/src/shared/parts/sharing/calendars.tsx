@@ -1,6 +1,6 @@
 import { Button, Checkbox, Group, Paper, Select, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { type ReactNode, useState } from "react";
+import { useState } from "react";
 
 import { api, request, type Schemas } from "../../api/client";
 import { t } from "../../language";
@@ -16,7 +16,7 @@ type Kind = Schemas["CalendarKind"];
 const KINDS: Record<Kind, string> = { calendar: t("Calendar"), tasks: t("Tasks"), notes: t("Notes"), contacts: t("Contacts") };
 
 /** Calendars and address books: own ones, and those of others. */
-export function Calendars({ home, actions }: { home: Home; actions?: ReactNode }) {
+export function Calendars({ home }: { home: Home }) {
   const calendars = useQuery({ queryKey: ["calendars", home], queryFn: () => request<Schemas["CalendarList"]>("get", `${home}/calendars`) });
   const [opened, setOpened] = useState<string | null>(null);
   const [adding, setAdding] = useState(false);
@@ -25,10 +25,7 @@ export function Calendars({ home, actions }: { home: Home; actions?: ReactNode }
       <Stack>
         <Group justify="space-between">
           <Title order={2} size="h4">{t("Calendars and contacts")}</Title>
-          <Group>
-            {actions}
-            <Button variant="default" onClick={() => setAdding(true)}>{t("Add")}</Button>
-          </Group>
+          <Button variant="default" onClick={() => setAdding(true)}>{t("Add")}</Button>
         </Group>
         <Text size="sm">
           {home === OWN

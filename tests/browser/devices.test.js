@@ -1,0 +1,118 @@
+// The pages for ActiveSync devices and for the set-up of clients. The tests build on each other.
+// They need the users admin and anna with POSTHOUSE_PASSWORD, and POSTHOUSE_URL must be the node's HTTPS port.
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, finish, go, launch, need, open, PHONE, shot } from "./browser.js";
+
+const URL = need("POSTHOUSE_URL");
+const PASSWORD = need("POSTHOUSE_PASSWORD");
+/** A FolderSync request with the sync key 0, in WBXML. */
+const FIRST_FOLDER_SYNC = Buffer.from("03016a00000756520330000101", "hex");
+
+let browser, phone, admin, page, dialog;
+before(async () => {
+  browser = await launch();
+  phone = await browser.newContext({ ignoreHTTPSErrors: true });
+  admin = await signedIn("admin");
+  ({ page } = admin);
+  dialog = page.getByRole("dialog", { name: "iPhone", exact: true });
+});
+after(async () => {
+  try { await finish(admin); } finally { await browser?.close(); }
+});
+
+async function signedIn(name, viewport) {
+  const tab = await open(browser, URL, viewport);
+  const response = await tab.context.request.post(`${URL}/api/v1/session`, { data: { name, password: PASSWORD }, headers: { "x-posthouse-request": "1" } });
+  assert.equal(response.status(), 200);
+  return tab;
+}
+
+/** Connects as a device of anna, and returns whether the response lists her inbox. */
+async function syncFolders(id = "Appl1234", type = "iPhone") {
+  const headers = { "Authorization": `Basic ${btoa(`anna:${PASSWORD}`)}`, "MS-ASProtocolVersion": "16.1", "Content-Type": "application/vnd.ms-sync.wbxml" };
+  const params = { Cmd: "FolderSync", User: "anna", DeviceId: id, DeviceType: type };
+  const response = await phone.request.post(`${URL}/Microsoft-Server-ActiveSync`, { params, headers, data: FIRST_FOLDER_SYNC });
+  return /inbox/i.test(await response.text());
+}
+
+const click = (name, within = page) => within.getByRole("button", { name, exact: true }).click();
+
+async function download(control) {
+  const [file] = await Promise.all([control.page().waitForEvent("download"), control.click()]);
+  return readFile(await file.path());
+}
+
+test("an administrator finds and blocks a device, and a full wipe needs its ID", async () => {
+  assert.deepEqual([await syncFolders(), await syncFolders("android5678", "Android")], [true, true]);
+  await page.goto(`${URL}/admin/devices`);
+  await page.getByRole("row", { name: /^Android anna@example.test .* Allowed/ }).waitFor();
+  await shot(page, "devices");
+  await page.getByRole("searchbox").fill("appl12");
+  await page.getByText("1 entry").waitFor();
+  await assertAccessible(page);
+  await click("iPhone");
+  await click("Block", dialog);
+  await dialog.getByText("Blocked", { exact: true }).waitFor();
+  assert.equal(await syncFolders(), false);
+  await shot(page, "device");
+
+  await click("Wipe entire device");
+  await click("Continue");
+  const confirmation = page.getByRole("dialog", { name: "Confirm the full wipe" });
+  await confirmation.getByLabel("Type the device ID").fill("android5678");
+  await click("Erase all data");
+  await confirmation.getByText("This is not the ID of the device.").waitFor();
+  await shot(page, "device-full-wipe");
+  await assertAccessible(page);
+  await confirmation.getByLabel("Type the device ID").fill("Appl1234");
+  await click("Erase all data");
+  await dialog.getByRole("status", { name: "Full wipe" }).waitFor();
+  await click("Cancel wipe");
+  await click("Allow", dialog);
+  await dialog.getByText("Allowed", { exact: true }).waitFor();
+});
+
+test("the trace on the user's page records the requests of the user's devices", async () => {
+  await dialog.getByRole("link", { name: /protocol trace/ }).click();
+  await click("Start trace");
+  await page.getByText("The trace is running").waitFor();
+  assert.equal(await syncFolders(), true);
+  await shot(page, "user-devices");
+  await click("Stop trace");
+  await page.getByText("No trace is running.").waitFor();
+  assert.match(String(await download(page.getByRole("button", { name: "Download trace" }))), /FolderSync/);
+});
+
+test("the registry file for Outlook contains the free/busy URL that is shown", async () => {
+  await go(page, "Outlook setup");
+  await page.getByText("Publish free/busy times").click();
+  await click("Save");
+  const url = await page.getByText(/^https:.*\/freebusy\//).innerText();
+  await shot(page, "outlook-setup");
+  await assertAccessible(page);
+  assert.ok((await download(page.getByRole("button", { name: "Download registry file" }))).toString("utf16le").includes(url));
+});
+
+test("a user downloads the phone profile, removes one device and wipes the account from another", async () => {
+  const anna = await signedIn("anna", PHONE);
+  const { page } = anna;
+  await page.goto(`${URL}/settings/account`);
+  assert.match(String(await download(page.getByRole("link", { name: "Set up iPhone or iPad" }))), /com\.apple\.eas\.account/);
+  await click("Android", page);
+  await click("Remove", page.getByRole("dialog"));
+  await click("Remove", page.getByRole("dialog", { name: "Remove Android?" }));
+  await page.getByRole("button", { name: "Android" }).waitFor({ state: "detached" });
+  await assertFits(page);
+  await shot(page, "account-devices-phone");
+  await click("iPhone", page);
+  await click("Wipe account", page);
+  await click("Wipe account", page.getByRole("dialog", { name: "Wipe the account from iPhone?" }));
+  await page.getByRole("status", { name: "Account-only wipe" }).waitFor();
+  await shot(page, "account-device-phone");
+  await assertAccessible(page);
+  assert.equal(await syncFolders(), false);
+  await finish(anna);
+});
