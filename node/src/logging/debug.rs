@@ -15,6 +15,8 @@ const TOPIC_MODULES: &[(&str, DebugTopic)] = &[
     ("posthouse_mta", DebugTopic::Smtp),
     ("posthouse_filter", DebugTopic::Smtp),
     ("posthouse_http", DebugTopic::Clients),
+    ("posthouse_activesync", DebugTopic::Clients),
+    ("posthouse_devices", DebugTopic::Clients),
     ("posthouse_ldap", DebugTopic::Clients),
     ("posthouse_pop3", DebugTopic::Clients),
     ("posthouse_auth", DebugTopic::Authentication),

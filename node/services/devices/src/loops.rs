@@ -113,7 +113,7 @@ impl DeviceService {
         let service = self.clone();
         tokio::spawn(async move {
             if let Err(error) = service.directory.change(system_actor(), change).await {
-                tracing::debug!(target: "activesync", %error, "cannot list a looping device");
+                tracing::debug!(%error, "cannot list a looping device");
             }
         });
     }

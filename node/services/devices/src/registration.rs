@@ -32,7 +32,7 @@ impl DeviceService {
             tokio::spawn(async move {
                 let update = service.update(key, |known| *known = merged(known, seen));
                 if let Err(error) = update.await {
-                    tracing::debug!(target: "activesync", %error, "cannot update a device record");
+                    tracing::debug!(%error, "cannot update a device record");
                 }
             });
         }
@@ -163,6 +163,7 @@ impl DeviceService {
 /// Returns the record `known` with the facts of a later request.
 fn merged(known: &Device, seen: Device) -> Device {
     Device {
+        client_id: known.client_id.clone(),
         information: known.information.clone(),
         first_sync: known.first_sync,
         policy_key: if seen.policy_key == 0 { known.policy_key } else { seen.policy_key },

@@ -1,10 +1,16 @@
 //! Tests of the service's decisions on a single-node directory.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use futures_util::FutureExt;
-use posthouse_auth::{AuthOptions, Authenticator};
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
+use parking_lot::Mutex;
+use posthouse_auth::{AuthOptions, Authenticator, LoginOrigin, TlsSessionInfo};
+use posthouse_cluster::{
+    Environment, Node, NodeId, NodeOptions,
+    env::BoxFuture,
+    network::{LinkError, Network, NoNetwork, PeerState, RequestHandler, Service},
+};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
     DirectoryOptions, DocumentSpace, Domain, DomainId, SettingChange, User, key, new_id,
@@ -34,9 +40,13 @@ fn actor() -> Actor {
 
 impl Fixture {
     async fn start() -> Self {
+        Self::with_network(Arc::new(NoNetwork)).await
+    }
+
+    async fn with_network(network: Arc<dyn Network>) -> Self {
         let (folder, env) = (tempfile::tempdir().unwrap(), Environment::real());
         let options = NodeOptions::standalone(NodeId(1), folder.path().join("log"));
-        let node = Node::open(env.clone(), options).await.unwrap();
+        let node = Node::open(env.clone(), NodeOptions { network, ..options }).await.unwrap();
         let options = DirectoryOptions { folder: folder.path().join("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();
         let domain = Domain {
@@ -353,4 +363,67 @@ async fn trace_records_only_while_it_runs_and_drops_its_oldest_entries() {
     it.service.add_to_trace(it.user, || "after".into());
     let entries = it.service.trace(it.user).await.entries;
     assert_eq!(Vec::from_iter(entries.iter().map(|entry| &entry.text[..1])), ["3", "4"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn waiting_request_of_a_leaver_ends() {
+    const PASSWORD: &str = "correct horse 7 battery";
+    let it = Fixture::start().await;
+    let (phone, auth) = (it.add("phone").await, &it.service.auth);
+    let verifier = auth.hash_password(PASSWORD).await;
+    it.change(Change::SetPassword { account: it.user, verifier }).await;
+    let origin = LoginOrigin::new(posthouse_auth::Service::ActiveSync, ADDRESS)
+        .with_tls(TlsSessionInfo::default());
+    let identity = auth.verify_password("anna", PASSWORD, &origin).await.unwrap();
+    let mut waiting = Box::pin(it.service.admission_changed(&identity, ADDRESS, phone.1, Allowed));
+    assert!(waiting.as_mut().now_or_never().is_none());
+    it.change(Change::SetState { account: it.user, state: AccountState::Disabled("left".into()) })
+        .await;
+    timeout(TIMEOUT, waiting).await.unwrap();
+}
+
+/// A network in which node 2 answers with this node's handlers, node 3 does not respond, and node 4
+/// is known to be unreachable.
+#[derive(Default)]
+struct Mirror(Mutex<HashMap<Service, Arc<dyn RequestHandler>>>);
+
+impl Network for Mirror {
+    fn request(
+        &self,
+        to: NodeId,
+        service: Service,
+        request: Bytes,
+        _: Duration,
+    ) -> BoxFuture<Result<Bytes, LinkError>> {
+        assert_ne!(to, NodeId(4));
+        let handler = self.0.lock()[&service].clone();
+        Box::pin(async move {
+            match to {
+                NodeId(2) => Ok(handler.handle(NodeId(1), request).await.unwrap()),
+                _ => Err(LinkError::Lost(to, "timeout".into())),
+            }
+        })
+    }
+
+    fn serve(&self, service: Service, handler: Arc<dyn RequestHandler>) {
+        self.0.lock().insert(service, handler);
+    }
+
+    fn peers(&self) -> Vec<PeerState> {
+        let peer = |id| PeerState { node: NodeId(id), reachable: id != 4, ..PeerState::default() };
+        (2..=4).map(peer).collect()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sync_keys_and_traces_are_gathered_from_the_nodes_that_respond() {
+    let it = Fixture::with_network(Arc::new(Mirror::default())).await;
+    it.service.note_sync_key(it.key("phone"), "inbox", "old");
+    it.service.note_sync_key(it.key("phone"), "inbox", "new");
+    assert_eq!(it.service.peer_sync_keys(it.key("phone")).await, [("inbox".into(), "new".into())]);
+    assert_eq!(it.service.peer_sync_keys(it.key("tablet")).await, []);
+    it.service.set_trace(actor(), it.user, Duration::from_secs(600)).await.unwrap();
+    it.service.add_to_trace(it.user, || "Ping".into());
+    let trace = it.service.trace(it.user).await;
+    assert_eq!((trace.entries.len(), trace.silent), (2, vec![NodeId(3), NodeId(4)]));
 }

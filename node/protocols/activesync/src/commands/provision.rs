@@ -47,7 +47,7 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
     if let Step::Acknowledged { stage, refusal } = step {
         // The record only informs administrators, so a device can provision without a quorum.
         if let Err(error) = devices.set_policy_key(key, policy.key(key, stage)).await {
-            tracing::debug!(target: "activesync", %error, "cannot record the policy state");
+            tracing::debug!(%error, "cannot record the policy state");
         }
         if let Some(status) = refusal.filter(|_| !devices.is_policy_optional(&policy)) {
             return Err(Error::Status(status));
