@@ -4,8 +4,8 @@ use bytes::Bytes;
 use posthouse_directory::{AccountId, ShareAccess};
 use posthouse_groupware::{Calendar, sharing};
 use posthouse_store::{
-    DEFAULT_OBJECT_FOLDERS, FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind,
-    ObjectMetadata,
+    DEFAULT_OBJECT_FOLDERS, DeviceId, FolderId, FolderUse, MailboxId, Object, ObjectFolder,
+    ObjectKind, ObjectMetadata,
 };
 use uuid::Uuid;
 
@@ -37,6 +37,8 @@ pub struct CollectionView {
     /// calendar.
     pub is_default: bool,
     pub other_calendars: Vec<FolderId>,
+    /// The device that makes changes through this view, and must not receive them back.
+    pub device: Option<DeviceId>,
     /// For free/busy access, the key with which resource names are hashed.
     pub masking_key: Option<[u8; 32]>,
     /// For free/busy access, the owner's addresses. Events that the owner has declined count as
@@ -72,6 +74,7 @@ impl CollectionView {
             sees_private: true,
             is_default: is_default(folder, all),
             other_calendars: all.iter().filter(is_other).map(|one| one.id).collect(),
+            device: None,
             masking_key: None,
             owner_addresses: Vec::new(),
         }

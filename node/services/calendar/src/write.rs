@@ -124,7 +124,7 @@ impl CalendarService {
             object,
             facts,
             keep_schedule_tag: keeps_schedule_tag,
-            by: None,
+            by: view.device,
             precondition,
             mail,
         };

@@ -1,0 +1,137 @@
+//! Translates items between WBXML and the item model. Each class has a module.
+
+pub(crate) mod calendar;
+pub(crate) mod contacts;
+pub(crate) mod mail;
+pub(crate) mod meeting_request;
+pub(crate) mod notes;
+pub(crate) mod recurrence;
+pub(crate) mod tasks;
+pub(crate) mod text_fields;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use posthouse_calendar::are_cheap;
+use posthouse_groupware::TimeZones;
+use posthouse_store::Object;
+
+use crate::{
+    collection::{Class, Collection, ObjectFolder},
+    error::{Error, Result},
+    options::Options,
+    request_line::Version,
+    session::Session,
+    wbxml::{Element, Tag},
+};
+
+/// What the conversion of an event, a contact, a task or a note depends on.
+#[derive(Clone)]
+pub(crate) struct ObjectContext {
+    pub(crate) version: Version,
+    /// The time zones, with that of the folder as the default.
+    pub(crate) zones: TimeZones,
+    /// The current time in seconds since the Unix epoch.
+    pub(crate) now: i64,
+    /// The addresses of the folder's owner in lower case. The primary one comes first.
+    pub(crate) owner_addresses: Vec<String>,
+    pub(crate) owner_name: String,
+    pub(crate) options: Options,
+    /// The `Supported` list of the first Sync request, if that had one.
+    pub(crate) supported: Option<Vec<Tag>>,
+}
+
+impl ObjectContext {
+    pub(crate) fn new(session: &Session, folder: &ObjectFolder, options: &Options) -> Self {
+        let (service, owner) = (&session.server.calendar, folder.view.owner);
+        let name =
+            service.directory.account(owner).map(|one| one.display_name_or_login().to_owned());
+        Self {
+            version: session.version(),
+            zones: service.time_zones(&folder.view),
+            now: session.now(),
+            owner_addresses: service.addresses(owner),
+            owner_name: name.unwrap_or_default(),
+            options: options.clone(),
+            supported: None,
+        }
+    }
+}
+
+/// A stored object, redacted for the viewer.
+pub(crate) struct StoredObject<'a> {
+    pub(crate) content: &'a [u8],
+    /// The time at which this version was stored, in seconds since the Unix epoch.
+    pub(crate) modified: i64,
+}
+
+/// A client's addition or change of an object.
+pub(crate) struct ObjectEdit<'a> {
+    /// The stored content, or `None` for an addition.
+    pub(crate) existing: Option<&'a [u8]>,
+    /// The UID for a new object whose client supplies none. A repeated request has the same one.
+    pub(crate) new_uid: &'a str,
+    /// The `InstanceId` if only one occurrence is affected.
+    pub(crate) instance: Option<&'a str>,
+    /// The `ApplicationData` element. `None` deletes the occurrence.
+    pub(crate) data: Option<&'a Element>,
+}
+
+/// Returns the children of `ApplicationData` for an object that was read with its content.
+pub(crate) async fn render_object(
+    session: &Session,
+    folder: &ObjectFolder,
+    object: Object,
+    context: &ObjectContext,
+) -> Result<Vec<Element>> {
+    let (is_cheap, folder, context) = (are_cheap([&object]), folder.clone(), context.clone());
+    let render = move |_: &_| {
+        let content = folder.view.visible_content(&object);
+        let modified = i64::try_from(object.changed.0 / 1000).unwrap_or(0);
+        let object = StoredObject { content: &content, modified };
+        let render = || match folder.class() {
+            Class::Calendar => calendar::render(&context, &object),
+            Class::Contacts => contacts::render(&context, &object),
+            Class::Tasks => tasks::render(&context, &object),
+            Class::Notes | Class::Email => notes::render(&context, &object),
+        };
+        // A panic would otherwise be a transient error, and the item would block its folder.
+        catch_unwind(AssertUnwindSafe(render)).unwrap_or_else(|_| Err(Error::conversion("panic")))
+    };
+    session.server.calendar.compute(is_cheap, render).await
+}
+
+/// Returns the content of an object after an edit.
+pub(crate) fn apply(
+    class: Class,
+    context: &ObjectContext,
+    edit: &ObjectEdit<'_>,
+) -> Result<Vec<u8>> {
+    match class {
+        Class::Calendar => calendar::apply(context, edit),
+        _ if edit.instance.is_some() => Err(Error::Malformed),
+        Class::Contacts => contacts::apply(context, edit),
+        Class::Tasks => tasks::apply(context, edit),
+        Class::Notes | Class::Email => notes::apply(context, edit),
+    }
+}
+
+/// Reads an item of any class, and returns the children of its `ApplicationData`.
+pub(crate) async fn render(
+    session: &Session,
+    collection: &Collection,
+    server_id: &str,
+    options: &Options,
+) -> Result<Vec<Element>> {
+    match collection {
+        Collection::Mail(folder) => {
+            let item = folder.item(session, folder.uid(server_id)?).await?;
+            mail::render(session, folder, &item, options).await
+        }
+        Collection::Objects(folder) => {
+            let object = folder.object(session, folder.object_id(server_id)?).await?;
+            render_object(session, folder, object, &ObjectContext::new(session, folder, options))
+                .await
+        }
+        Collection::Empty(_) => Err(Error::NoSuchItem),
+    }
+}

@@ -1,0 +1,234 @@
+//! Plans the synchronisation of a mail folder from a position alone.
+//!
+//! The device has exactly the messages whose UID is in `low..top` and that arrived on or after
+//! `first_day`, in their state at `modseq`. A plan sends, in this order: deletions and flag changes,
+//! new messages, the effects of a moved filter, and older messages from the newest down.
+
+use posthouse_cluster::Timestamp;
+use posthouse_store::{Folder, Item, ModSeq, Query, Request, Response, Uid, UidSet};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    key::Position,
+    plan::{self, Action, DAY, Plan, Step},
+};
+use crate::{
+    collection::MailFolder,
+    error::{Error, Result},
+    session::Session,
+    state::CollectionState,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct MailPosition {
+    pub(super) modseq: ModSeq,
+    low: Uid,
+    top: Uid,
+    first_day: u32,
+    /// Whether no message below `low` passes the filter.
+    is_complete: bool,
+    round: Round,
+}
+
+/// A stage that did not fit into one response. It has been sent up to the UID `after`. Its goal is
+/// fixed, because a goal that moved between responses would skip messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Round {
+    None,
+    Changes { modseq: ModSeq, after: Uid },
+    Filter { first_day: u32, after: Uid },
+}
+
+impl MailPosition {
+    #[cfg(test)]
+    pub(super) const LONGEST: Self = Self {
+        modseq: 1 << 48,
+        low: Uid::MAX,
+        top: Uid::MAX,
+        first_day: 100_000,
+        is_complete: true,
+        round: Round::Changes { modseq: 1 << 48, after: Uid::MAX },
+    };
+
+    pub(super) fn initial(folder: &Folder) -> Self {
+        let (modseq, next) = (folder.highest_modseq, folder.uid_next);
+        Self { modseq, low: next, top: next, first_day: 0, is_complete: false, round: Round::None }
+    }
+
+    pub(super) fn is_possible(&self, folder: &Folder) -> bool {
+        self.low <= self.top && self.top <= folder.uid_next
+    }
+
+    pub(super) fn has_passed(&self, uid: u64) -> bool {
+        uid < u64::from(self.top)
+    }
+}
+
+fn start_of(day: u32) -> Timestamp {
+    Timestamp(u64::from(day) * DAY as u64 * 1000)
+}
+
+/// Returns the UIDs from `from` up to, but excluding, `to`.
+fn between(from: Uid, to: Uid) -> UidSet {
+    UidSet::from_ranges((from < to && to > 1).then(|| (from, to - 1)))
+}
+
+/// Plans more than `limit` steps if that many are pending.
+pub(super) async fn plan(
+    session: &Session,
+    folder: &MailFolder,
+    at: MailPosition,
+    state: &CollectionState,
+    limit: usize,
+) -> Result<Plan> {
+    let own = UidSet::from_uids(state.own_items.iter().filter_map(|uid| Uid::try_from(*uid).ok()));
+    let mut planner = Planner { session, folder, at, own, steps: Vec::new(), limit };
+    let first_day = plan::first_day(state.options.filter, session.now());
+    if at.low == at.top && at.first_day != first_day {
+        planner.at = MailPosition { first_day, is_complete: false, ..at };
+    }
+    if let Round::Filter { first_day, after } = at.round {
+        planner.move_filter(first_day, after).await?;
+    }
+    planner.changes().await?;
+    planner.new_messages().await?;
+    planner.move_filter(first_day, 0).await?;
+    planner.older_messages().await?;
+    Ok(Plan { steps: planner.steps, end: Some(Position::Mail(planner.at)) })
+}
+
+struct Planner<'a> {
+    session: &'a Session,
+    folder: &'a MailFolder,
+    at: MailPosition,
+    /// The messages that the device has stored in the folder itself.
+    own: UidSet,
+    steps: Vec<Step>,
+    limit: usize,
+}
+
+impl Planner<'_> {
+    /// Returns how many steps to add. The one beyond the limit shows that more are available, and
+    /// nothing after it is used.
+    fn room(&self) -> usize {
+        (self.limit + 1).saturating_sub(self.steps.len())
+    }
+
+    fn push(&mut self, action: Action, uid: Uid) {
+        self.steps.push(Step { action, item: uid.into(), position: Position::Mail(self.at) });
+    }
+
+    /// Returns the messages that arrived from `first_day` on, and before `end_day` unless that is 0.
+    async fn search(&self, uids: UidSet, first_day: u32, end_day: u32) -> Result<UidSet> {
+        if uids.is_empty() {
+            return Ok(uids);
+        }
+        let mut criteria = vec![Query::Uids(uids)];
+        criteria.extend((first_day > 0).then(|| Query::ReceivedSince(start_of(first_day))));
+        criteria.extend((end_day > 0).then(|| Query::ReceivedBefore(start_of(end_day))));
+        let (mailbox, folder) = (self.folder.mailbox(), self.folder.folder.id);
+        match self
+            .session
+            .request(Request::Search { mailbox, folder, query: Query::And(criteria) })
+            .await?
+        {
+            Response::Found { uids, .. } => Ok(uids),
+            _ => Err(Error::unexpected_response()),
+        }
+    }
+
+    async fn changes(&mut self) -> Result<()> {
+        let (mailbox, folder) = (self.folder.mailbox(), self.folder.folder.id);
+        while self.room() > 0 && self.at.modseq < self.folder.folder.highest_modseq {
+            let request = Request::Changes { mailbox, folder, since: self.at.modseq };
+            let Response::Changes { changed, vanished, modseq } =
+                self.session.request(request).await?
+            else {
+                return Err(Error::unexpected_response());
+            };
+            let (modseq, after) = match self.at.round {
+                Round::Changes { modseq, after } => (modseq, after),
+                _ => (modseq, 0),
+            };
+            for (uid, action) in self.relevant_changes(&changed, &vanished, after) {
+                self.at.round = Round::Changes { modseq, after: uid };
+                self.push(action, uid);
+            }
+            let has_advanced = modseq > self.at.modseq;
+            (self.at.modseq, self.at.round) = (modseq.max(self.at.modseq), Round::None);
+            if !has_advanced {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the next changes above the UID `after` that concern messages on the device.
+    fn relevant_changes(
+        &self,
+        changed: &[Item],
+        vanished: &UidSet,
+        after: Uid,
+    ) -> Vec<(Uid, Action)> {
+        let sent = between(1, after.saturating_add(1));
+        let held =
+            between(self.at.low, self.at.top).0.into_iter().chain(self.own.0.iter().copied());
+        let held = UidSet::from_ranges(held).minus(&sent);
+        let is_held = |item: &&Item| {
+            held.contains(item.uid)
+                && (item.received >= start_of(self.at.first_day) || self.own.contains(item.uid))
+        };
+        let changed = changed.iter().filter(is_held).map(|item| (item.uid, Action::Change));
+        let deleted = vanished.minus(&vanished.minus(&held));
+        let deleted = deleted.iter().map(|uid| (uid, Action::Delete));
+        let mut all: Vec<_> = changed.take(self.room()).chain(deleted.take(self.room())).collect();
+        all.sort_unstable_by_key(|(uid, _)| *uid);
+        all.truncate(self.room());
+        all
+    }
+
+    async fn new_messages(&mut self) -> Result<()> {
+        if self.room() == 0 {
+            return Ok(());
+        }
+        let next = self.folder.folder.uid_next;
+        let new = self.search(between(self.at.top, next), self.at.first_day, 0).await?;
+        for uid in new.minus(&self.own).iter().take(self.room()) {
+            self.at.top = uid + 1;
+            self.push(Action::Add, uid);
+        }
+        self.at.top = self.at.top.max(next);
+        Ok(())
+    }
+
+    async fn move_filter(&mut self, first_day: u32, after: Uid) -> Result<()> {
+        let old = self.at.first_day;
+        if self.room() == 0 || first_day == old {
+            return Ok(());
+        }
+        let action = if first_day < old { Action::Add } else { Action::SoftDelete };
+        let uids = between(self.at.low.max(after.saturating_add(1)), self.at.top);
+        let affected = self.search(uids, first_day.min(old), first_day.max(old)).await?;
+        for uid in affected.iter().take(self.room()) {
+            self.at.round = Round::Filter { first_day, after: uid };
+            self.push(action, uid);
+        }
+        let is_complete = self.at.is_complete && first_day > old;
+        self.at = MailPosition { first_day, is_complete, round: Round::None, ..self.at };
+        Ok(())
+    }
+
+    async fn older_messages(&mut self) -> Result<()> {
+        if self.room() == 0 || self.at.is_complete {
+            return Ok(());
+        }
+        let older = self.search(between(1, self.at.low), self.at.first_day, 0).await?;
+        let newest_first = older.0.iter().rev().flat_map(|(first, last)| (*first..=*last).rev());
+        for uid in newest_first.take(self.room()) {
+            self.at.low = uid;
+            self.push(Action::Add, uid);
+        }
+        self.at.is_complete = true;
+        Ok(())
+    }
+}

@@ -1,0 +1,150 @@
+//! Plans what a device must be sent. Sync, GetItemEstimate and Ping all use this one plan, so they
+//! never disagree, which would make a device loop.
+
+use std::collections::BTreeSet;
+
+use posthouse_store::DeviceId;
+
+use super::{
+    key::{Position, SyncKey},
+    mail, objects,
+};
+use crate::{
+    collection::Collection,
+    error::Result,
+    options::Options,
+    session::Session,
+    state::{CollectionState, Digest, State},
+};
+
+pub(super) const DAY: i64 = 24 * 3600;
+
+/// Returns the first day that a `FilterType` includes, counted from the Unix epoch, or 0 for all.
+pub(super) fn first_day(filter: u8, now: i64) -> u32 {
+    let days = match filter {
+        1 => 1,
+        2 => 3,
+        3 => 7,
+        4 => 14,
+        5 => 31,
+        6 => 92,
+        7 => 184,
+        _ => return 0,
+    };
+    u32::try_from(now / DAY - days).unwrap_or(0)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Add,
+    Change,
+    Delete,
+    /// The item still exists, but has left the filter.
+    SoftDelete,
+}
+
+/// One command for the device.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub(super) action: Action,
+    /// The UID or the object id.
+    pub(super) item: u64,
+    /// The position after this step. A response can end after any step.
+    pub(super) position: Position,
+}
+
+#[derive(Debug)]
+pub(super) struct Plan {
+    pub(super) steps: Vec<Step>,
+    /// The position at which the device is up to date, or `None` if more steps follow.
+    pub(super) end: Option<Position>,
+}
+
+/// A collection, together with what one device has of it.
+pub(super) struct Target {
+    pub(super) collection: Collection,
+    pub(super) key: SyncKey,
+    pub(super) state: CollectionState,
+    /// The ids of the objects that the device has. For mail, the key alone says that.
+    pub(super) known: BTreeSet<u64>,
+    /// The snapshot from which `known` was loaded.
+    base: Digest,
+}
+
+impl Target {
+    /// Returns `None` if the key is invalid. Without `options`, those of the last request apply.
+    pub(super) async fn load(
+        session: &Session,
+        collection: Collection,
+        key: &str,
+        options: Option<Options>,
+    ) -> Result<Option<Self>> {
+        let Some(key) = SyncKey::decode(key, &collection) else { return Ok(None) };
+        let stored = State::new(session, collection.id());
+        let Some(mut state) = stored.collection().await? else { return Ok(None) };
+        state.options = options.unwrap_or(state.options);
+        let base = if let Position::Objects(position) = key.position {
+            position.known
+        } else {
+            Digest::default()
+        };
+        let Some(gaps) = stored.load::<Vec<u64>>(base).await? else { return Ok(None) };
+        let known = gaps.into_iter().scan(0_u64, |id, gap| {
+            *id = id.saturating_add(gap);
+            Some(*id)
+        });
+        Ok(Some(Self { collection, key, state, known: known.collect(), base }))
+    }
+
+    /// Stores what has changed, and returns the next key.
+    pub(super) async fn save(mut self, session: &Session) -> Result<SyncKey> {
+        let stored = State::new(session, self.collection.id());
+        stored.put(&self.state).await?;
+        if let Position::Objects(position) = &mut self.key.position {
+            // The gaps between ids take one or two bytes each.
+            let previous = std::iter::once(&0).chain(&self.known);
+            let gaps: Vec<u64> =
+                self.known.iter().zip(previous).map(|(id, before)| id - before).collect();
+            if Digest::of(&gaps) != self.base {
+                position.known = stored.save(&gaps, self.base).await?;
+            }
+        }
+        Ok(self.key)
+    }
+
+    /// Forgets the device's own items once a key that the device has received covers them.
+    pub(super) fn drop_covered_own_items(&mut self) {
+        let (position, known) = (self.key.position, &self.known);
+        self.state.own_items.retain(|item| match position {
+            Position::Mail(position) => !position.has_passed(*item),
+            _ => !known.contains(item),
+        });
+        if let Position::Objects(_) = position {
+            self.known.extend(&self.state.own_items);
+        }
+    }
+
+    /// Returns the id under which the store records this device's changes.
+    pub(super) fn author(&self, session: &Session) -> DeviceId {
+        DeviceId(session.operation_id(&[b"author", &self.key.epoch]) as u64 >> 1)
+    }
+
+    /// Plans at most `limit` steps.
+    pub(super) async fn plan(&self, session: &Session, limit: usize) -> Result<Plan> {
+        let mut plan = match (&self.collection, self.key.position) {
+            _ if session.is_quarantined => Plan { steps: Vec::new(), end: Some(self.key.position) },
+            (Collection::Mail(folder), Position::Mail(position)) => {
+                mail::plan(session, folder, position, &self.state, limit).await?
+            }
+            (Collection::Objects(folder), Position::Objects(position)) => {
+                objects::plan(session, folder, position, self).await?
+            }
+            (_, position) => Plan { steps: Vec::new(), end: Some(position) },
+        };
+        if plan.steps.len() > limit {
+            plan.steps.truncate(limit);
+            plan.end = None;
+        }
+        Ok(plan)
+    }
+}

@@ -1,0 +1,171 @@
+//! Stores and removes the events, contacts, tasks and notes that a device sends.
+
+use posthouse_calendar::{NotifyScope, PutRequest, are_cheap};
+use posthouse_store::{Object, ObjectId, ObjectSelector};
+
+use super::{Added, server_id};
+use crate::{
+    collection::{Class, ObjectFolder},
+    error::{Error, Result},
+    items::{self, ObjectContext, ObjectEdit},
+    request_line::Version,
+    session::Session,
+    sync::{key::Position, plan::Target},
+    wbxml::{
+        Element, Tag,
+        tags::{air_sync, base, calendar},
+    },
+};
+
+/// Returns the occurrence that a command addresses. Clients put the element in either place.
+pub(super) fn instance_id(command: &Element) -> Option<&str> {
+    let nested = || command.child(air_sync::ApplicationData)?.text_of(base::InstanceId);
+    command.text_of(base::InstanceId).or_else(nested)
+}
+
+/// Before version 16, the device sends invitations and cancellations itself.
+fn sends_messages(session: &Session) -> bool {
+    session.version() >= Version::V16_1
+}
+
+pub(super) async fn add(
+    session: &Session,
+    target: &mut Target,
+    folder: &ObjectFolder,
+    command: &Element,
+    operation: u128,
+) -> Result<Added> {
+    folder.check_writable()?;
+    let data = command.child(air_sync::ApplicationData).ok_or(Error::Malformed)?;
+    // The name is derived from the request, so a repeated Add finds the object of the first one.
+    let client_uid = data.text_of(calendar::ClientUid).filter(|uid| !uid.is_empty());
+    let operation =
+        client_uid.map_or(operation, |uid| session.operation_id(&[b"ClientUid", uid.as_bytes()]));
+    let uid = uuid::Builder::from_random_bytes(operation.to_be_bytes()).into_uuid().to_string();
+    let name = format!("{uid}.{}", if folder.class() == Class::Contacts { "vcf" } else { "ics" });
+    let existing =
+        folder.objects(session, ObjectSelector::Names(vec![name.clone()]), true).await?.pop();
+    let (id, content) = match existing {
+        // Somebody else has changed the object since, and the device receives that change next.
+        Some(object) if object.row.changed_by != Some(target.author(session)) => {
+            (object.row.id, folder.view.visible_content(&object).to_vec())
+        }
+        existing => {
+            let write =
+                Write { name, new_uid: uid, existing, command: command.clone(), is_in_sync: true };
+            write.store(session, target, folder).await?
+        }
+    };
+    target.known.insert(id.0);
+    let data = match folder.class() {
+        Class::Calendar => {
+            items::calendar::add_response(&context(session, target, folder), &content)
+        }
+        _ => Vec::new(),
+    };
+    Ok(Added { server_id: folder.server_id(id), data })
+}
+
+/// Executes a Change or a Delete.
+pub(super) async fn modify(
+    session: &Session,
+    target: &mut Target,
+    folder: &ObjectFolder,
+    command: &Element,
+) -> Result<()> {
+    let id = folder.object_id(server_id(command))?;
+    let Position::Objects(position) = target.key.position else { return Err(Error::Malformed) };
+    if command.tag == air_sync::Delete && instance_id(command).is_none() {
+        target.known.remove(&id.0);
+        return remove(session, folder, id).await;
+    }
+    let object = folder.object(session, id).await?;
+    folder.check_writable()?;
+    folder.view.check_modifiable(&object)?;
+    let is_in_sync =
+        position.covers(&object.row) || object.row.changed_by == Some(target.author(session));
+    if !is_in_sync && !target.state.options.client_wins {
+        return Err(Error::Conflict);
+    }
+    let (name, new_uid) = (object.row.name.clone(), object.row.facts.ident.clone());
+    let write =
+        Write { name, new_uid, existing: Some(object), command: command.clone(), is_in_sync };
+    write.store(session, target, folder).await.map(drop)
+}
+
+async fn remove(session: &Session, folder: &ObjectFolder, id: ObjectId) -> Result<()> {
+    let object = match folder.object(session, id).await {
+        Err(Error::NoSuchItem) => return Ok(()),
+        found => found?,
+    };
+    folder.check_writable()?;
+    let notify = if sends_messages(session) { NotifyScope::All } else { NotifyScope::Nobody };
+    Ok(session
+        .server
+        .calendar
+        .remove_object(session.account(), &folder.view, &object, notify)
+        .await?)
+}
+
+fn context(session: &Session, target: &Target, folder: &ObjectFolder) -> ObjectContext {
+    let tags =
+        |list: &Vec<(u8, u8)>| list.iter().map(|&(page, token)| Tag { page, token }).collect();
+    let supported = target.state.supported.as_ref().map(tags);
+    ObjectContext { supported, ..ObjectContext::new(session, folder, &target.state.options) }
+}
+
+/// One command that writes an object.
+struct Write {
+    name: String,
+    new_uid: String,
+    existing: Option<Object>,
+    command: Element,
+    /// Whether the device has seen all earlier changes. Otherwise the result is sent back to it.
+    is_in_sync: bool,
+}
+
+impl Write {
+    /// Returns the id and the content of the object.
+    async fn store(
+        self,
+        session: &Session,
+        target: &Target,
+        folder: &ObjectFolder,
+    ) -> Result<(ObjectId, Vec<u8>)> {
+        let Self { name, new_uid, existing, command, is_in_sync } = self;
+        let (service, class, context) =
+            (&session.server.calendar, folder.class(), context(session, target, folder));
+        let before = existing.as_ref().and_then(|object| object.content.clone());
+        let is_cheap = class != Class::Calendar && are_cheap(&existing);
+        let merge = move |_: &_| {
+            let data = command
+                .child(air_sync::ApplicationData)
+                .filter(|_| command.tag != air_sync::Delete);
+            if data.is_none() && command.tag != air_sync::Delete {
+                return Err(Error::Malformed);
+            }
+            let edit = ObjectEdit {
+                existing: before.as_deref(),
+                new_uid: &new_uid,
+                instance: instance_id(&command),
+                data,
+            };
+            items::apply(class, &context, &edit)
+        };
+        let content = service.compute(is_cheap, merge).await?;
+        if let Some(object) =
+            existing.as_ref().filter(|object| object.content.as_deref() == Some(&content))
+        {
+            return Ok((object.row.id, content));
+        }
+        let mut view = folder.view.clone();
+        view.device = is_in_sync.then(|| target.author(session));
+        let put = PutRequest {
+            name,
+            existing,
+            text: content.clone().into(),
+            send_messages: sends_messages(session),
+        };
+        Ok((service.put_object(session.account(), &view, put).await?.id, content))
+    }
+}
