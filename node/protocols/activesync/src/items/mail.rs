@@ -36,8 +36,7 @@ use crate::{
 /// another thread.
 const MAX_INLINE_BYTES: usize = 64 << 10;
 
-/// Reads a message, and returns the children of its `ApplicationData`. Sync calls this for up to
-/// eight items concurrently.
+/// Reads a message, and returns the children of its `ApplicationData`.
 pub(crate) async fn render(
     session: &Session,
     folder: &MailFolder,

@@ -38,8 +38,13 @@ pub(super) enum Verdict {
     OverLimit,
 }
 
-/// Judges a request. `earlier` is ordered from oldest to newest.
-pub(super) fn judge(note: Note, is_meeting: bool, earlier: &[Earlier], now: Timestamp) -> Verdict {
+/// Classifies a request. `earlier` is ordered from oldest to newest.
+pub(super) fn classify(
+    note: Note,
+    is_meeting: bool,
+    earlier: &[Earlier],
+    now: Timestamp,
+) -> Verdict {
     let age = |one: &Earlier| now.0.saturating_sub(one.sent.0);
     let is_same_request = |one: &&Earlier| {
         let is_same_client_id = one.note.client_id == note.client_id;
@@ -72,14 +77,14 @@ mod tests {
         Note { client_id, message_id: (message_id > 0).then_some(message_id), content }
     }
 
-    fn judged(request: Note, is_meeting: bool, earlier: &[Note], age: u64) -> Verdict {
+    fn verdict_for(request: Note, is_meeting: bool, earlier: &[Note], age: u64) -> Verdict {
         let entry = |(note, id): (&Note, u128)| Earlier {
             id: DeliveryId(id),
             sent: Timestamp(0),
             note: *note,
         };
         let earlier: Vec<_> = earlier.iter().zip(0..).map(entry).collect();
-        judge(request, is_meeting, &earlier, Timestamp(age))
+        classify(request, is_meeting, &earlier, Timestamp(age))
     }
 
     #[test]
@@ -93,34 +98,41 @@ mod tests {
             (note(1, 1, 1), note(2, 2, 1), 1000, Verdict::New),
             (note(1, 0, 1), note(2, 0, 1), 1000, Verdict::New),
         ] {
-            assert_eq!(judged(request, false, &[first], age), verdict, "{first:?} {request:?}");
+            assert_eq!(
+                verdict_for(request, false, &[first], age),
+                verdict,
+                "{first:?} {request:?}"
+            );
         }
     }
 
     #[test]
     fn a_reused_client_id_does_not_suppress_a_different_message() {
-        assert_eq!(judged(note(1, 1, 2), true, &[note(1, 1, 1)], 0), Verdict::New);
+        assert_eq!(verdict_for(note(1, 1, 2), true, &[note(1, 1, 1)], 0), Verdict::New);
     }
 
     #[test]
     fn an_invitation_that_a_phone_sends_again_and_again_goes_out_once_a_day() {
         let (first, again) = (note(1, 1, 1), note(2, 2, 1));
-        assert_eq!(judged(again, true, &[first], 23 * HOUR_MILLIS), REPEATS);
-        assert_eq!(judged(again, true, &[first], DAY_MILLIS), Verdict::New);
+        assert_eq!(verdict_for(again, true, &[first], 23 * HOUR_MILLIS), REPEATS);
+        assert_eq!(verdict_for(again, true, &[first], DAY_MILLIS), Verdict::New);
     }
 
     #[test]
     fn a_user_can_return_to_an_earlier_answer() {
-        assert_eq!(judged(note(3, 3, 1), true, &[note(1, 1, 1), note(2, 2, 2)], 0), Verdict::New);
+        assert_eq!(
+            verdict_for(note(3, 3, 1), true, &[note(1, 1, 1), note(2, 2, 2)], 0),
+            Verdict::New
+        );
     }
 
     #[test]
     fn messages_about_one_event_are_limited_per_day() {
         let earlier: Vec<_> = (1..=20).map(|n| note(n, n, n)).collect();
         let next = note(21, 21, 21);
-        assert_eq!(judged(next, true, &earlier[1..], 0), Verdict::New);
-        assert_eq!(judged(next, true, &earlier, 0), Verdict::OverLimit);
-        assert_eq!(judged(next, true, &earlier, DAY_MILLIS), Verdict::New);
-        assert_eq!(judged(note(1, 1, 1), true, &earlier, 0), REPEATS);
+        assert_eq!(verdict_for(next, true, &earlier[1..], 0), Verdict::New);
+        assert_eq!(verdict_for(next, true, &earlier, 0), Verdict::OverLimit);
+        assert_eq!(verdict_for(next, true, &earlier, DAY_MILLIS), Verdict::New);
+        assert_eq!(verdict_for(note(1, 1, 1), true, &earlier, 0), REPEATS);
     }
 }

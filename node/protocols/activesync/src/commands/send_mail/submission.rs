@@ -15,7 +15,7 @@ use posthouse_store::{
     SubmissionOptions, SubmissionQuery, SubmissionRequest,
 };
 
-use super::repetition::{Earlier, Note, Verdict, judge};
+use super::repetition::{Earlier, Note, Verdict, classify};
 use crate::{
     error::{Error, Result, status},
     items::mail::compute,
@@ -73,7 +73,7 @@ impl Attempt {
             })
         });
         let (earlier, now): (Vec<_>, _) = (earlier.collect(), session.server.env.clock.now());
-        let verdict = judge(note, fingerprint.meeting.is_some(), &earlier, now);
+        let verdict = classify(note, fingerprint.meeting.is_some(), &earlier, now);
         Ok(Self { key, note, known: found.iter().map(|one| one.id).collect(), verdict })
     }
 
