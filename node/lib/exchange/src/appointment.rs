@@ -26,7 +26,7 @@ pub enum AppointmentError {
     InvalidTimes,
     #[error("the series has no such occurrence")]
     NoSuchOccurrence,
-    #[error("the appointment has more than {MAX_EXCEPTIONS} exceptions")]
+    #[error("the appointment has too many exceptions for its size")]
     TooManyExceptions,
     #[error("the recurrence of this series cannot be changed with this client")]
     ReadOnlyRecurrence,

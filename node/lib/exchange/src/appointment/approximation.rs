@@ -66,6 +66,9 @@ fn instances<'c>(event: &Event<'c>, from: i64, to: i64) -> (Vec<(i64, EntryInsta
         all.retain(|(start, _)| *start <= last);
     }
     all.sort_by_key(|(start, _)| *start);
+    let limit = event.max_detailed();
+    let has_more = has_more || all.len() > limit;
+    all.truncate(limit);
     (all, has_more)
 }
 

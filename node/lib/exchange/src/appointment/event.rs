@@ -20,6 +20,8 @@ use crate::{
 };
 
 pub(super) const OVERRIDES: &str = "recurrenceOverrides";
+/// The number of bytes that the occurrences of one series may inherit from it in total.
+const MAX_INHERITED_BYTES: usize = 32 << 20;
 
 /// A parsed event with its record.
 pub(crate) struct Event<'c> {
@@ -97,6 +99,15 @@ impl<'c> Event<'c> {
 
     pub(super) fn is_listed(&self, key: i64) -> bool {
         !self.record[OVERRIDES][format_local_time(key)].is_null()
+    }
+
+    /// Returns the number of occurrences whose details are read or changed. Each has its own copy of
+    /// the description and the attendees, so the number is lower for a very large event.
+    pub(super) fn max_detailed(&self) -> usize {
+        let inherited =
+            self.record.as_object().into_iter().flatten().filter(|(name, _)| *name != OVERRIDES);
+        let size: usize = inherited.map(|(_, value)| value.to_string().len()).sum();
+        (MAX_INHERITED_BYTES / size.max(1)).clamp(1, MAX_EXCEPTIONS)
     }
 
     pub(super) fn details(&self) -> Details {
@@ -177,14 +188,16 @@ impl<'c> Event<'c> {
             .filter(|found| found.dates(date_of(start), date_of(start)).next().is_some())
     }
 
-    /// Returns the latest [`MAX_EXCEPTIONS`] exceptions.
+    /// Returns the latest exceptions, as many as the limits allow.
     fn exceptions(&self) -> Vec<Exception> {
-        let exception = |key| Exception {
-            original_start: self.original_start(key),
-            details: self.entry.instance(key).and_then(|one| self.details_of(one)),
-        };
-        let mut all: Vec<_> =
-            self.listed_keys().rev().take(MAX_EXCEPTIONS).map(exception).collect();
+        let (mut all, mut remaining) = (Vec::new(), self.max_detailed());
+        for key in self.listed_keys().rev().take(MAX_EXCEPTIONS) {
+            let instance = self.entry.instance(key);
+            let Some(left) = remaining.checked_sub(instance.iter().len()) else { break };
+            let details = instance.and_then(|one| self.details_of(one));
+            all.push(Exception { original_start: self.original_start(key), details });
+            remaining = left;
+        }
         all.reverse();
         all
     }

@@ -59,7 +59,7 @@ pub struct AppointmentPatch {
     pub is_response_requested: Option<bool>,
     /// The organizer of a new meeting.
     pub organizer: Option<Person>,
-    /// Whether a new appointment is the owner's copy of another person's meeting.
+    /// Whether the client regards the appointment as a copy of another person's meeting.
     pub is_received: bool,
 }
 
@@ -85,8 +85,8 @@ impl AppointmentPatch {
             details::merge_attendees(&mut record, attendees, &invitation);
         }
         let content = new_entry(ObjectKind::Event, uid, &record, zones, context.now)?;
-        let details = DetailsPatch { attendees: None, ..self.details.clone() };
-        Self { details, ..self.clone() }.apply(&content, context)
+        Self { is_received: self.is_received || is_foreign, ..self.clone() }
+            .apply(&content, context)
     }
 
     /// Returns the changed iCalendar object. A patch that changes nothing returns the same bytes.
@@ -94,8 +94,16 @@ impl AppointmentPatch {
         if self.exceptions.len() > MAX_EXCEPTIONS {
             return Err(AppointmentError::TooManyExceptions);
         }
-        let content = edit(content, context, |event| self.update_series(event))?;
-        apply_exceptions(content, &self.exceptions, context)
+        let patch = if self.is_received { &self.without_attendees() } else { self };
+        let content = edit(content, context, |event| patch.update_series(event))?;
+        apply_exceptions(content, &patch.exceptions, context)
+    }
+
+    fn without_attendees(&self) -> Self {
+        let mut patch = self.clone();
+        let occurrences = patch.exceptions.iter_mut().filter_map(|one| one.details.as_mut());
+        occurrences.chain([&mut patch.details]).for_each(|details| details.attendees = None);
+        patch
     }
 
     fn update_series(&self, event: &Event<'_>) -> Result<Option<Vec<u8>>> {
@@ -288,6 +296,9 @@ fn apply_exceptions(
     let distinct: BTreeMap<i64, &ExceptionPatch> =
         all.iter().map(|one| (one.original_start, one)).collect();
     let content = edit(&content, context, |event| {
+        if distinct.values().filter(|one| one.details.is_some()).count() > event.max_detailed() {
+            return Err(AppointmentError::TooManyExceptions);
+        }
         let updates = distinct.values().filter_map(|one| one.update(event).transpose());
         let updates = updates.collect::<Result<Vec<_>>>()?;
         Ok((!updates.is_empty())
