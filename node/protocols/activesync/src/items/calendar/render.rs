@@ -1,0 +1,227 @@
+//! Writes an appointment as the children of `ApplicationData`.
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use jiff::civil::Date;
+use posthouse_exchange::{
+    appointment::{
+        Appointment, Attendee, AttendeeKind, BusyStatus, Details, Exception, Response, Role,
+        Sensitivity, Times,
+    },
+    recurrence::{DAY, midnight},
+    time_zone::TimeZoneRule,
+};
+
+use crate::{
+    dates,
+    items::{ObjectContext, recurrence, text_fields::list},
+    request_line::Version,
+    wbxml::{
+        Element, Tag,
+        tags::{base, calendar, meeting_response},
+    },
+};
+
+const MAX_UID_CHARS: usize = 300;
+/// The bits of `MeetingStatus`.
+const IS_MEETING: u8 = 1;
+pub(super) const IS_RECEIVED: u8 = 2;
+const IS_CANCELLED: u8 = 4;
+
+/// Converts the times of an appointment to those that a client receives.
+pub(crate) struct Clock<'a> {
+    pub(crate) zone: &'a TimeZoneRule,
+    /// Whether dates are sent as midnight in UTC rather than in `zone`.
+    pub(crate) has_plain_dates: bool,
+}
+
+impl Clock<'_> {
+    pub(crate) fn time(&self, time: i64, is_date: bool) -> i64 {
+        if is_date && !self.has_plain_dates { self.zone.to_utc(time) } else { time }
+    }
+
+    /// Returns the start of the occurrence on `date`, for a series that begins with `first`.
+    pub(crate) fn start_on(&self, date: Date, first: Times) -> i64 {
+        match first.is_all_day {
+            true => self.time(midnight(date), true),
+            false => {
+                self.zone.to_utc(midnight(date) + self.zone.to_local(first.start).rem_euclid(DAY))
+            }
+        }
+    }
+}
+
+pub(crate) fn time_zone(tag: Tag, zone: &TimeZoneRule) -> Element {
+    tag.text(STANDARD.encode(zone.to_bytes()))
+}
+
+/// Returns the location, which has the tag `plain` before 16.1.
+pub(crate) fn location(version: Version, plain: Tag, name: &str) -> Element {
+    match version {
+        Version::V16_1 => {
+            base::Location.of((!name.is_empty()).then(|| base::DisplayName.text(name)))
+        }
+        _ => plain.text(name),
+    }
+}
+
+pub(crate) fn busy_status(status: BusyStatus) -> u8 {
+    match status {
+        BusyStatus::Free => 0,
+        BusyStatus::Tentative => 1,
+        BusyStatus::Busy => 2,
+        BusyStatus::OutOfOffice => 3,
+    }
+}
+
+pub(crate) fn sensitivity(sensitivity: Sensitivity) -> u8 {
+    match sensitivity {
+        Sensitivity::Normal => 0,
+        Sensitivity::Private => 2,
+        Sensitivity::Confidential => 3,
+    }
+}
+
+fn response(response: Response) -> u8 {
+    match response {
+        Response::Tentative => 2,
+        Response::Accepted => 3,
+        Response::Declined => 4,
+        Response::NotResponded => 5,
+    }
+}
+
+pub(super) fn uid(uid: &str) -> Element {
+    calendar::UID.text(uid.chars().take(MAX_UID_CHARS).collect::<String>())
+}
+
+pub(super) fn appointment(
+    context: &ObjectContext,
+    appointment: &Appointment,
+    modified: i64,
+) -> Vec<Element> {
+    let Appointment { details, organizer, .. } = appointment;
+    let (version, times) = (context.version, details.times);
+    // Outlook needs the zone of an all-day series, whichever version it uses.
+    let has_plain_dates =
+        version == Version::V16_1 && !context.device_type.starts_with("WindowsOutlook");
+    let clock = Clock { zone: &appointment.time_zone, has_plain_dates };
+    let writer = Writer { context, appointment, clock };
+    let has_zone = !(times.is_all_day && writer.clock.has_plain_dates);
+    let mut all =
+        Vec::from_iter(has_zone.then(|| time_zone(calendar::Timezone, &appointment.time_zone)));
+    all.extend([
+        calendar::DtStamp.text(dates::compact(appointment.updated.unwrap_or(modified))),
+        uid(&appointment.uid),
+        calendar::OrganizerName.text(if organizer.name.is_empty() {
+            &organizer.address
+        } else {
+            &organizer.name
+        }),
+        calendar::OrganizerEmail.text(&organizer.address),
+    ]);
+    all.extend(writer.times(times));
+    // Before 16.1, an item is replaced as a whole, and an empty `Reminder` would be read as zero.
+    let properties = writer.properties(details);
+    let is_needed = |one: &&Element| version == Version::V16_1 || **one != one.tag.empty();
+    all.extend(properties.iter().filter(is_needed).cloned());
+    let until = |date| writer.clock.start_on(date, times);
+    all.extend(appointment.recurrence.map(|one| recurrence::CALENDAR.render(&one, version, until)));
+    // Android applies the values that it has read so far to each exception, so these come last.
+    if !appointment.exceptions.is_empty() {
+        all.push(
+            calendar::Exceptions
+                .of(appointment.exceptions.iter().map(|one| writer.exception(one, &properties))),
+        );
+    }
+    if appointment.role != Role::Personal {
+        all.push(calendar::ResponseRequested.flag(appointment.is_response_requested));
+        // The server neither sends nor records counter-proposals.
+        all.push(calendar::DisallowNewTimeProposal.flag(true));
+    }
+    let url = appointment.online_meeting_url.as_ref().filter(|_| version > Version::V14_0);
+    all.extend(url.map(|url| calendar::OnlineMeetingExternalLink.text(url)));
+    all.push(base::NativeBodyType.text(1));
+    all
+}
+
+struct Writer<'a> {
+    context: &'a ObjectContext,
+    appointment: &'a Appointment,
+    clock: Clock<'a>,
+}
+
+impl Writer<'_> {
+    fn times(&self, times: Times) -> [Element; 3] {
+        let time = |at| dates::compact(self.clock.time(at, times.is_all_day));
+        [
+            calendar::AllDayEvent.flag(times.is_all_day),
+            calendar::StartTime.text(time(times.start)),
+            calendar::EndTime.text(time(times.end)),
+        ]
+    }
+
+    /// Returns one element for each property other than the times, even for an empty one.
+    fn properties(&self, details: &Details) -> Vec<Element> {
+        let cancelled = if details.is_cancelled { IS_CANCELLED } else { 0 };
+        let (meeting_status, response_type) = match self.appointment.role {
+            Role::Personal if cancelled == 0 => (0, 0),
+            Role::Personal | Role::Organizer => (IS_MEETING | cancelled, 1),
+            Role::Attendee => (IS_MEETING | IS_RECEIVED | cancelled, response(details.response)),
+        };
+        let categories = details.categories.iter().map(String::as_str);
+        let categories = list([calendar::Categories, calendar::Category], categories);
+        vec![
+            calendar::Subject.text(&details.subject),
+            location(self.context.version, calendar::Location, &details.location),
+            self.context.options.text_preference().body(details.body.as_bytes()),
+            categories.unwrap_or(calendar::Categories.empty()),
+            calendar::Sensitivity.text(sensitivity(details.sensitivity)),
+            calendar::BusyStatus.text(busy_status(details.busy_status)),
+            details
+                .reminder
+                .map_or(calendar::Reminder.empty(), |minutes| calendar::Reminder.text(minutes)),
+            calendar::MeetingStatus.text(meeting_status),
+            calendar::Attendees.of(details.attendees.iter().map(|one| self.attendee(one))),
+            calendar::ResponseType.text(response_type),
+        ]
+    }
+
+    fn attendee(&self, Attendee { person, kind, response: status }: &Attendee) -> Element {
+        let kind = match kind {
+            None | Some(AttendeeKind::Required) => 1,
+            Some(AttendeeKind::Optional) => 2,
+            Some(AttendeeKind::Resource) => 3,
+        };
+        // iOS shows its own proposal of a new time until it receives these elements empty.
+        let clears_proposal = self.context.version == Version::V16_1
+            && self.context.owner_addresses.contains(&person.address);
+        let proposal = [meeting_response::ProposedStartTime, meeting_response::ProposedEndTime];
+        calendar::Attendee
+            .of([
+                calendar::Email.text(&person.address),
+                calendar::Name.text(if person.name.is_empty() {
+                    &person.address
+                } else {
+                    &person.name
+                }),
+                calendar::AttendeeStatus.text(response(*status)),
+                calendar::AttendeeType.text(kind),
+            ])
+            .with_all(proposal.into_iter().filter(|_| clears_proposal).map(Tag::empty))
+    }
+
+    /// Writes an exception with those properties that differ from the `inherited` ones.
+    fn exception(&self, exception: &Exception, inherited: &[Element]) -> Element {
+        let is_date = self.appointment.details.times.is_all_day;
+        let id = match self.context.version {
+            Version::V16_1 => base::InstanceId,
+            _ => calendar::ExceptionStartTime,
+        };
+        let id = id.text(dates::compact(self.clock.time(exception.original_start, is_date)));
+        let Some(details) = &exception.details else {
+            return calendar::Exception.of([calendar::Deleted.flag(true), id]);
+        };
+        let own = self.properties(details).into_iter().filter(|one| !inherited.contains(one));
+        calendar::Exception.of([id]).with_all(self.times(details.times)).with_all(own)
+    }
+}
