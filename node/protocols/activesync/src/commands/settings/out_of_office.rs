@@ -128,7 +128,7 @@ fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Eleme
         reply.outside = if text == reply.text { String::new() } else { text };
     }
     // Clients disable every audience when they turn the reply off, which is not the user's choice.
-    // A reply that is meant only for known senders must not reach strangers, so it reaches neither.
+    // A reply for known senders only must not reach unknown ones, so it is sent to neither.
     let is_enabled = |message: Option<&Element>| message?.flag_of(tag::Enabled);
     match (is_enabled(known), is_enabled(unknown)) {
         _ if !reply.enabled => {}
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn reply_for_known_senders_never_reaches_strangers() {
+    fn reply_for_known_senders_never_reaches_unknown_senders() {
         let set = tag::Set.of([
             tag::OofState.text(1),
             message(tag::AppliesToExternalKnown, true, "In hospital."),
