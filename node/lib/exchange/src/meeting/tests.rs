@@ -49,7 +49,7 @@ fn a_response_creates_a_missing_copy_and_can_concern_one_occurrence() {
 }
 
 #[test]
-fn the_organizer_and_a_strangers_invitation_get_no_response() {
+fn the_organizer_cannot_respond_and_another_organizers_invitation_is_refused() {
     let (accept, refused) = (ParticipationStatus::Accepted, Err(AppointmentError::NotInvited));
     assert_eq!(
         as_user("olga@example.org", |context| respond(SERIES.as_bytes(), accept, None, context)),

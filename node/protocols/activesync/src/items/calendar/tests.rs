@@ -2,7 +2,7 @@ mod samples;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_exchange::{recurrence::DAY, time_zone::TimeZoneRule};
-use posthouse_groupware::{TimeZones, filter::TimeRange, instances, itip};
+use posthouse_groupware::{TimeZones, extract_metadata, filter::TimeRange, instances, itip};
 
 use self::samples::{APPLE, GOOGLE, OUTLOOK, THUNDERBIRD};
 use super::*;
@@ -549,4 +549,18 @@ fn a_very_large_event_is_presented_with_fewer_occurrences() {
         "DTSTART:20270101T090000Z\r\nRRULE:FREQ=HOURLY\r\nDESCRIPTION:{description}\r\n"
     ));
     assert_eq!(exceptions(&Phone::new(Version::V16_1).read(&stored)).len(), 7);
+}
+
+#[test]
+fn a_series_stays_within_the_date_filter_until_its_last_occurrence_has_passed() {
+    let phone = Phone::new(Version::V14_1);
+    let rule = c::Recurrence.of([c::Type.text(1), c::Until.text("20261005T000000Z")]);
+    let past = phone.add(times("20260907T070000Z", "20260907T080000Z").into_iter().chain([rule]));
+    let later = times("20270111T080000Z", "20270111T090000Z");
+    let moved = phone.change_occurrence(&past, "20261005T070000Z", Some(later));
+    let is_current = |content: &str| {
+        let calendar = Calendar::parse(content.as_bytes()).unwrap();
+        extract_metadata(&calendar, &phone.0.zones).unwrap().last >= NOW
+    };
+    assert!(!is_current(&past) && is_current(&moved));
 }
