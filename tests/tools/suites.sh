@@ -14,7 +14,7 @@ long="test(new_seeds_of_faults) | test(mbsync_carries_ten_thousand) \
 
 # `make test` runs these, and `make test-system` runs all others.
 standard="not ($long) & (not binary_id(posthouse-tests::it) | $(system_tests \
-    workspace:: crate_directions:: imap_clients:: smtp_clients::swaks \
+    workspace:: crate_directions:: activesync_clients:: imap_clients:: smtp_clients::swaks \
     domain_user::a_domain_user_with_a_ticket cluster::any_node_serves_any_user browser::the_cluster_of_one_node))"
 
 # These run one at a time beside the others, because they leave the processor mostly idle.
