@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use posthouse_activesync::stored as activesync;
 use posthouse_archive as archive;
 use posthouse_auth as auth;
 use posthouse_directory::{self as directory, Change, DocumentSpace};
@@ -104,8 +105,11 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::DeviceAccess => vec![json::<posthouse_devices::AccessState>("")],
         DocumentSpace::DeviceWipe => vec![json::<posthouse_devices::Wipe>("")],
         DocumentSpace::DeviceUser => vec![json::<posthouse_devices::UserOptions>("")],
-        // The protocol defines the kinds of sync state.
-        DocumentSpace::DeviceSyncState => vec![json::<Map<String, Value>>("")],
+        DocumentSpace::DeviceSyncState => vec![
+            json::<activesync::CollectionState>("/collection"),
+            json::<activesync::PingState>("/ping"),
+            json::<activesync::Snapshot>("/snapshot"),
+        ],
         DocumentSpace::AlertChannel => vec![json::<posthouse_alerts::Channel>("")],
         DocumentSpace::AlertSilence => vec![json::<posthouse_alerts::Silence>("")],
         DocumentSpace::BackupPlan => vec![json::<posthouse_backup::stored::BackupPlan>("")],

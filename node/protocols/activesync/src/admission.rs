@@ -43,8 +43,8 @@ pub(crate) async fn check(session: &mut Session) -> Result<()> {
 }
 
 /// Completes when a waiting request must end: the device was blocked, released or wiped, the policy
-/// has changed, or the user has lost access. The endpoint then calls [`check`] again, and answers
-/// 401 if the credentials are no longer valid.
+/// has changed, or the user has lost access. If its credentials are no longer valid, the next
+/// request fails.
 pub(crate) async fn changed(session: &Session) {
     let admitted = if session.is_quarantined { Admission::Quarantined } else { Admission::Allowed };
     let devices = &session.server.devices;

@@ -11,9 +11,10 @@ pub(crate) mod text_fields;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use posthouse_calendar::are_cheap;
-use posthouse_groupware::TimeZones;
-use posthouse_store::Object;
+use posthouse_calendar::{CalendarService, are_cheap};
+use posthouse_directory::AccountId;
+use posthouse_groupware::{Calendar, TimeZones};
+use posthouse_store::{Object, ObjectMetadata};
 
 use crate::{
     collection::{Class, Collection, ObjectFolder},
@@ -28,6 +29,8 @@ use crate::{
 #[derive(Clone)]
 pub(crate) struct ObjectContext {
     pub(crate) version: Version,
+    /// The `DeviceType` of the request.
+    pub(crate) device_type: String,
     /// The time zones, with that of the folder as the default.
     pub(crate) zones: TimeZones,
     /// The current time in seconds since the Unix epoch.
@@ -47,6 +50,7 @@ impl ObjectContext {
             service.directory.account(owner).map(|one| one.display_name_or_login().to_owned());
         Self {
             version: session.version(),
+            device_type: session.line.device_type.clone(),
             zones: service.time_zones(&folder.view),
             now: session.now(),
             owner_addresses: service.addresses(owner),
@@ -54,6 +58,23 @@ impl ObjectContext {
             options: options.clone(),
             supported: None,
         }
+    }
+
+    /// Adds the aliases and subaddresses by which a meeting names the owner of its calendar.
+    pub(crate) fn for_object(
+        mut self,
+        service: &CalendarService,
+        owner: AccountId,
+        object: &Object,
+    ) -> Self {
+        let content = object
+            .content
+            .as_ref()
+            .filter(|_| object.row.facts.flags & ObjectMetadata::MEETING != 0);
+        if let Some(meeting) = content.and_then(|content| Calendar::parse(content).ok()) {
+            self.owner_addresses.extend(service.addresses_in(owner, &[&meeting]));
+        }
+        self
     }
 }
 
@@ -84,7 +105,8 @@ pub(crate) async fn render_object(
     context: &ObjectContext,
 ) -> Result<Vec<Element>> {
     let (is_cheap, folder, context) = (are_cheap([&object]), folder.clone(), context.clone());
-    let render = move |_: &_| {
+    let render = move |service: &CalendarService| {
+        let context = context.for_object(service, folder.view.owner, &object);
         let content = folder.view.visible_content(&object);
         let modified = i64::try_from(object.changed.0 / 1000).unwrap_or(0);
         let object = StoredObject { content: &content, modified };

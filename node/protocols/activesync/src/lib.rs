@@ -32,8 +32,10 @@ use posthouse_directory::Directory;
 use posthouse_store::{Stores, SubmissionService};
 use tokio_util::sync::CancellationToken;
 
-/// The path of the endpoint. Clients vary its letter case.
-pub const PATH: &str = "/Microsoft-Server-ActiveSync";
+/// The documents that the directory stores for ActiveSync.
+pub mod stored {
+    pub use crate::state::{CollectionState, PingState, Snapshot};
+}
 
 /// The node services that the ActiveSync server depends on.
 pub struct ActiveSync {

@@ -22,7 +22,7 @@ const MAX_SNAPSHOTS: usize = 4;
 /// What a device has said about a collection, and need not repeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct CollectionState {
+pub struct CollectionState {
     pub(crate) options: Options,
     /// The code pages and tokens of the `Supported` list.
     pub(crate) supported: Option<Vec<(u8, u8)>>,
@@ -42,14 +42,14 @@ impl CollectionState {
 
 /// The collections of the last Ping request that listed any.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PingState {
+pub struct PingState {
     pub(crate) collections: Vec<String>,
 }
 
 /// What a device holds at one sync key. A snapshot is stored under its digest and never modified,
 /// so a delayed request on another node cannot overwrite the one that the device is using.
 #[derive(Serialize, Deserialize)]
-struct Snapshot {
+pub struct Snapshot {
     /// Orders the snapshots of one name.
     serial: u64,
     /// The value, in postcard and base64.

@@ -105,6 +105,7 @@ impl<'a> Waiter<'a> {
         let Some(superseded) = &mut self.superseded else { return Ok(Wake::Finished) };
         let remaining = self.deadline.saturating_sub(server.env.clock.monotonic());
         let changes = self.mailboxes.iter_mut().map(|(_, receiver)| Box::pin(receiver.changed()));
+        let _counted = Counted::new();
         tokio::select! {
             biased;
             () = admission::changed(session) => Box::pin(admission::check(&mut session.clone())).await?,
@@ -129,6 +130,23 @@ impl Drop for Waiter<'_> {
             &waiters.requests,
             &(self.session.device_key(), self.session.line.command),
         );
+    }
+}
+
+/// Counts a request in the gauge for as long as it waits.
+struct Counted(metrics::Gauge);
+
+impl Counted {
+    fn new() -> Self {
+        let gauge = metrics::gauge!("posthouse_activesync_waiting_requests");
+        gauge.increment(1);
+        Self(gauge)
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.decrement(1);
     }
 }
 

@@ -52,8 +52,11 @@ pub(super) async fn next_page(
     budget: &mut Budget,
 ) -> Result<Download> {
     let limit = if budget.bytes == 0 { 0 } else { window.min(budget.commands) };
-    // The device's own changes are skipped below, and must not use up the window.
-    let plan = target.plan(session, limit + upload.expected.len()).await?;
+    // Steps that are skipped below must not use up the window. A skipped object is planned again
+    // with every page, so objects are planned in full.
+    let is_mail = matches!(target.collection, Collection::Mail(_));
+    let planned = if is_mail { limit + upload.expected.len() } else { usize::MAX };
+    let plan = target.plan(session, planned).await?;
     let (mut commands, mut rest) = (Vec::new(), plan.steps.as_slice());
     while !rest.is_empty() {
         let batch = rest.get(..BATCH).unwrap_or(rest);
@@ -70,7 +73,7 @@ pub(super) async fn next_page(
             if command.is_some() && (budget.bytes == 0 || commands.len() == limit) {
                 return Ok(Download { commands, has_more: true });
             }
-            advance(target, step);
+            advance(target, step, command.is_some());
             rest.split_off_first();
             if let Some(command) = command {
                 budget.commands -= 1;
@@ -83,10 +86,10 @@ pub(super) async fn next_page(
     Ok(Download { commands, has_more: plan.end.is_none() })
 }
 
-fn advance(target: &mut Target, step: &Step) {
+fn advance(target: &mut Target, step: &Step, was_sent: bool) {
     target.key.position = step.position;
     match (&target.collection, step.action) {
-        (Collection::Objects(_), Action::Add) => target.known.insert(step.item),
+        (Collection::Objects(_), Action::Add) if was_sent => target.known.insert(step.item),
         (Collection::Objects(_), Action::Delete | Action::SoftDelete) => {
             target.known.remove(&step.item)
         }

@@ -78,13 +78,22 @@ impl SyncKey {
 mod tests {
     use super::*;
 
+    /// Devices keep their keys across an update, so the encoding must never change.
     #[test]
-    fn the_longest_key_has_at_most_64_characters() {
-        for position in
-            [Position::Mail(MailPosition::LONGEST), Position::Objects(ObjectPosition::LONGEST)]
-        {
-            let key = SyncKey { collection: [255; 3], epoch: [255; 4], serial: u16::MAX, position };
-            assert!(key.encode().len() <= 64, "{}", key.encode());
+    fn the_longest_keys_keep_their_encoding_and_have_at_most_64_characters() {
+        for (position, text) in [
+            (
+                Position::Mail(MailPosition::LONGEST),
+                "AQEBAgICAv__AwCAgICAgIBA_____w______D6CNBgEBgICAgICAQP____8P",
+            ),
+            (
+                Position::Objects(ObjectPosition::LONGEST),
+                "AQEBAgICAv__AwH__________4CAgICAgEAB____________AQEDAQGgjQY",
+            ),
+        ] {
+            let key = SyncKey { collection: [1; 3], epoch: [2; 4], serial: u16::MAX, position };
+            assert_eq!(key.encode(), text);
+            assert!(text.len() <= 64);
         }
     }
 

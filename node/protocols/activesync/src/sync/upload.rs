@@ -5,7 +5,7 @@ mod objects;
 
 use std::collections::HashMap;
 
-use posthouse_store::{Item, ModSeq, Uid};
+use posthouse_store::{Item, ModSeq, Uid, UidSet};
 
 use super::{
     download::command,
@@ -218,10 +218,13 @@ impl Upload {
         change: &Element,
         operation: u128,
     ) -> Result<()> {
-        let before = folder.item(session, folder.uid(server_id(change))?).await?;
-        folder.check_writable()?;
-        items::mail::change(session, folder, before.uid, change, operation).await?;
-        self.expect_flags(session, &before, change);
+        // A draft that an earlier attempt has replaced or sent is gone, which is no failure.
+        let uid = folder.uid(server_id(change))?;
+        let before = folder.items(session, UidSet::from_uids([uid])).await?.pop();
+        items::mail::change(session, folder, uid, change, operation).await?;
+        if let Some(before) = before {
+            self.expect_flags(session, &before, change);
+        }
         Ok(())
     }
 

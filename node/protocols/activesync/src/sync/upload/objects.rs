@@ -1,6 +1,6 @@
 //! Stores and removes the events, contacts, tasks and notes that a device sends.
 
-use posthouse_calendar::{NotifyScope, PutRequest, are_cheap};
+use posthouse_calendar::{CalendarService, NotifyScope, PutRequest, are_cheap};
 use posthouse_store::{Object, ObjectId, ObjectSelector};
 
 use super::{Added, server_id};
@@ -135,9 +135,11 @@ impl Write {
         let Self { name, new_uid, existing, command, is_in_sync } = self;
         let (service, class, context) =
             (&session.server.calendar, folder.class(), context(session, target, folder));
-        let before = existing.as_ref().and_then(|object| object.content.clone());
+        let (before, owner) = (existing.clone(), folder.view.owner);
         let is_cheap = class != Class::Calendar && are_cheap(&existing);
-        let merge = move |_: &_| {
+        let merge = move |service: &CalendarService| {
+            let context =
+                before.iter().fold(context, |context, one| context.for_object(service, owner, one));
             let data = command
                 .child(air_sync::ApplicationData)
                 .filter(|_| command.tag != air_sync::Delete);
@@ -145,7 +147,7 @@ impl Write {
                 return Err(Error::Malformed);
             }
             let edit = ObjectEdit {
-                existing: before.as_deref(),
+                existing: before.as_ref().and_then(|object| object.content.as_deref()),
                 new_uid: &new_uid,
                 instance: instance_id(&command),
                 data,
