@@ -1,6 +1,7 @@
 //! The harness that the system tests and benchmarks share.
 #![allow(clippy::unwrap_used)]
 
+pub mod activesync;
 pub mod auth_fixture;
 pub mod checker;
 pub mod clients;

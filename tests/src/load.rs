@@ -28,11 +28,13 @@ mod calendar;
 mod clients;
 mod content;
 mod mailbox;
+mod phone;
 
 pub use api::ApiClient;
 pub use calendar::{ATTENDEE, ORGANIZER, read_final_meetings};
 pub use content::{body, message};
 pub use mailbox::{append, view};
+pub use phone::PhoneLoad;
 
 /// The setting that the clients use as a register. None of their other operations depends on it.
 pub const REGISTER_SETTING: &str = "ldap.size_limit";
@@ -138,6 +140,7 @@ struct LoadState {
     nodes: RwLock<Vec<Option<NodeEndpoint>>>,
     stop: AtomicBool,
     number: AtomicU64,
+    phone_actions: AtomicU64,
     register: Mutex<Option<FlagRegister>>,
     /// The process id of each node at the last refresh.
     pids: Mutex<BTreeMap<usize, u32>>,
@@ -188,6 +191,7 @@ impl Load {
             nodes: RwLock::default(),
             stop: AtomicBool::new(false),
             number: AtomicU64::new(0),
+            phone_actions: AtomicU64::new(0),
             register: Mutex::default(),
             pids: Mutex::default(),
             options,

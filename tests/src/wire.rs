@@ -102,6 +102,13 @@ impl LineStream {
         Ok(String::from_utf8_lossy(&line).trim_end_matches(['\r', '\n']).to_owned())
     }
 
+    /// Reads exactly `count` bytes.
+    pub fn bytes(&mut self, count: usize) -> Result<Vec<u8>> {
+        let mut bytes = vec![0; count];
+        self.stream.read_exact(&mut bytes)?;
+        Ok(bytes)
+    }
+
     /// Waits for the server to close the connection, and returns whether it did so before the
     /// timeout.
     pub fn is_closed(&mut self) -> bool {

@@ -203,6 +203,7 @@ fn round(
     let options =
         LoadOptions { tag: format!("s{seed}r{round}"), organizers: 2, ..LoadOptions::default() };
     let load = Load::start(cluster, options.clone())?;
+    let phone = load.start_phone(cluster, seed.wrapping_add(round), false)?;
     let begin = Instant::now();
     let mut faults: Vec<Fault> = Vec::new();
     // Each round continues the rotation through the kinds, so that all kinds are injected equally
@@ -246,6 +247,7 @@ fn round(
     let history = load.finish();
     cluster.wait_until_healthy()?;
     card.healing.push(healing.elapsed().as_millis() as u64);
+    phone.check(cluster).context("the phone differs from the server")?;
     let (last, damaged) = read_final_views(cluster, 1 + round as usize % 3, &options.mailboxes)?;
     let mut check_report = check_history(&history, &last, &damaged);
     meetings::check_meetings(

@@ -3,6 +3,9 @@
 // The futures nest deeply, down to the consensus library.
 #![recursion_limit = "256"]
 
+mod activesync;
+mod activesync_clients;
+mod activesync_devices;
 mod ad_join;
 mod ad_sources;
 mod ad_trust;

@@ -1,0 +1,190 @@
+//! The synchronisation of mail folders, and sending.
+
+use anyhow::{Context, Result};
+use posthouse_tests::{
+    activesync::{
+        DRAFTS, Element, INBOX, Phone, SENT, TRASH, add, change, delete, options,
+        tags::{air_sync, base, compose, email, email2, estimate, move_items},
+    },
+    cluster::{TIMEOUT, wait},
+    node::TestNode,
+};
+
+use super::{append, commands, imap, phone_with, statuses};
+
+fn estimate(phone: &Phone, id: &str) -> Result<usize> {
+    let collection = estimate::Collection
+        .of([air_sync::SyncKey.text(&phone.folders[id].key), estimate::CollectionId.text(id)]);
+    let response =
+        phone.send(&estimate::GetItemEstimate.of([estimate::Collections.of([collection])]))?;
+    let found = response.at(&[estimate::Response, estimate::Collection]);
+    found.and_then(|one| one.parse(estimate::Estimate)).with_context(|| format!("{response:?}"))
+}
+
+#[test]
+fn mail_arrives_newest_first_and_follows_the_filter() -> Result<()> {
+    let node = TestNode::start()?;
+    let (mut imap, mut phone) = (imap(&node, "anna")?, Phone::set_up(&node, "anna", "phone")?);
+    for (subject, age) in [("a", 400), ("b", 20), ("c", 5), ("d", 100), ("e", 0), ("f", 0)] {
+        append(&mut imap, "INBOX", subject, age, "Hello.")?;
+    }
+    let inbox = phone.id(INBOX);
+    // Samsung adds options for text messages, which must not replace those for mail.
+    let sms = air_sync::Options.of([air_sync::Class.text("SMS"), air_sync::FilterType.text(0)]);
+    phone.folder_mut(&inbox).parameters = vec![air_sync::WindowSize.text(2), sms, options(3)];
+    assert!(phone.sync_once(&inbox, &[])?.has(air_sync::MoreAvailable));
+    assert_eq!(phone.folders[&inbox].values(email::Subject), ["e", "f"]);
+    assert_eq!(estimate(&phone, &inbox)?, 1);
+    // Options that are left out stay in force.
+    phone.folder_mut(&inbox).parameters = vec![air_sync::WindowSize.text(1)];
+    assert_eq!(phone.sync(&inbox)?.values(email::Subject), ["c", "e", "f"]);
+    for (filter, expected) in [(0, "abcdef"), (1, "ef"), (5, "bcef")] {
+        phone.folder_mut(&inbox).parameters = vec![air_sync::WindowSize.text(1), options(filter)];
+        assert_eq!(phone.sync(&inbox)?.values(email::Subject).concat(), expected);
+    }
+
+    // The changes of messages outside the filter are not sent, and an idle response has a body.
+    imap.ok("SELECT INBOX")?;
+    imap.ok("STORE 1:* +FLAGS (\\Seen)")?;
+    assert_eq!(estimate(&phone, &inbox)?, 4);
+    assert_eq!(phone.sync(&inbox)?.values(email::Read), ["1"; 4]);
+    let key = phone.folders[&inbox].key.clone();
+    let idle = phone.sync_once(&inbox, &[])?;
+    assert_eq!((commands(&idle), idle.text_of(air_sync::SyncKey)), (vec![], Some(&*key)));
+    assert_eq!(estimate(&phone, &inbox)?, 0);
+    Ok(())
+}
+
+#[test]
+fn older_keys_and_a_copied_profile_stay_valid_across_a_restart() -> Result<()> {
+    let mut node = TestNode::start()?;
+    let (mut imap, mut phone) = (imap(&node, "anna")?, Phone::set_up(&node, "anna", "phone")?);
+    let inbox = phone.id(INBOX);
+    phone.sync(&inbox)?;
+    let mut copy = phone.clone();
+    for subject in ["a", "b", "c", "d", "e", "f"] {
+        append(&mut imap, "INBOX", subject, 0, "Hello.")?;
+        phone.sync(&inbox)?;
+    }
+    node.kill()?;
+    node.spawn()?;
+    for phone in [&mut copy, &mut phone] {
+        phone.connection.address = node.port("https");
+        assert_eq!(phone.folder_sync()?, 0);
+        assert_eq!(phone.sync(&inbox)?.values(email::Subject).concat(), "abcdef");
+    }
+    Ok(())
+}
+
+#[test]
+fn responses_are_limited_in_size_and_broken_messages_block_nothing() -> Result<()> {
+    let node = TestNode::start()?;
+    let (mut imap, mut phone) = (imap(&node, "anna")?, Phone::set_up(&node, "anna", "phone")?);
+    append(&mut imap, "INBOX", "old", 900, "Hello.")?;
+    for subject in ["1", "2", "3", "4"] {
+        append(&mut imap, "INBOX", subject, 0, &format!("{}\r\n", "x".repeat(78)).repeat(10_000))?;
+    }
+    append(&mut imap, "INBOX", "=?utf-8?q?bad=00=01?=\r\nContent-Type: multipart/mixed", 0, "--")?;
+    let inbox = phone.id(INBOX);
+    phone.folder_mut(&inbox).parameters = vec![options(0)];
+    let first = phone.sync_once(&inbox, &[])?;
+    assert!(first.has(air_sync::MoreAvailable) && first.size() < 3 << 20, "{}", first.size());
+    let subjects = phone.sync(&inbox)?.values(email::Subject);
+    assert_eq!(
+        subjects.iter().map(|one| one.trim()).collect::<Vec<_>>(),
+        ["1", "2", "3", "4", "bad", "old"]
+    );
+    Ok(())
+}
+
+fn move_item(phone: &Phone, item: &str, from: &str, to: &str) -> Result<String> {
+    let fields = [
+        move_items::SrcMsgId.text(item),
+        move_items::SrcFldId.text(from),
+        move_items::DstFldId.text(to),
+    ];
+    let response = phone.send(&move_items::MoveItems.of([move_items::Move.of(fields)]))?;
+    let id = response.at(&[move_items::Response, move_items::DstMsgId]);
+    Ok(id.with_context(|| format!("{response:?}"))?.as_text().into())
+}
+
+#[test]
+fn own_changes_are_not_echoed_and_moves_name_the_new_id() -> Result<()> {
+    let node = TestNode::start()?;
+    let (mut imap, mut phone) = (imap(&node, "anna")?, Phone::set_up(&node, "anna", "phone")?);
+    let mut outlook = phone_with(&node, "14.0", "WindowsOutlook15")?;
+    for subject in ["a", "b", "c", "d"] {
+        append(&mut imap, "INBOX", subject, 0, "Hello.")?;
+    }
+    let (inbox, trash, archive) = (phone.id(INBOX), phone.id(TRASH), phone.id_by_name("Archive")?);
+    let all = phone.sync(&inbox)?;
+    let [a, b, c, d] =
+        ["a", "b", "c", "d"].map(|subject| all.find(email::Subject, subject).unwrap());
+    let response = phone.sync_once(&inbox, &[change(&a, [email::Read.flag(true)]), delete(&b)])?;
+    assert_eq!((commands(&response), statuses(&response)), (vec![], vec![]));
+    assert_eq!(phone.sync(&trash)?.values(email::Subject), ["b"]);
+    assert_eq!(outlook.sync(&inbox)?.items[&a].flag_of(email::Read), Some(true));
+
+    phone.sync(&archive)?;
+    let moved = move_item(&phone, &c, &inbox, &archive)?;
+    assert_eq!(move_item(&phone, &c, &inbox, &archive)?, moved, "a repeated request");
+    assert_eq!(phone.sync(&archive)?.items.keys().collect::<Vec<_>>(), [&moved]);
+    assert_eq!(phone.sync(&inbox)?.values(email::Subject), ["a", "d"]);
+
+    // Outlook keeps the message under its new id, and is still told of later changes.
+    let data = outlook.sync(&archive)?.items[&moved].clone();
+    let moved = move_item(&outlook, &d, &inbox, &archive)?;
+    outlook.folder_mut(&archive).items.insert(moved.clone(), data);
+    assert!(!commands(&outlook.sync_once(&archive, &[])?).contains(&air_sync::Add));
+    phone.sync(&archive)?;
+    phone.sync_once(&archive, &[delete(&moved)])?;
+    assert_eq!(commands(&outlook.sync_once(&archive, &[])?), [air_sync::Delete]);
+    Ok(())
+}
+
+/// Sends commands, loses the response, and sends them again.
+fn sync_twice(phone: &mut Phone, id: &str, commands: &[Element]) -> Result<Element> {
+    phone.send(&phone.sync_request(id, commands))?;
+    phone.sync_once(id, commands)
+}
+
+#[test]
+fn repeated_requests_store_and_send_a_message_once() -> Result<()> {
+    let node = TestNode::start()?;
+    let (mut anna, mut bob) =
+        (Phone::set_up(&node, "anna", "phone")?, Phone::set_up(&node, "bob", "phone")?);
+    let (drafts, sent, inbox) = (anna.id(DRAFTS), anna.id(SENT), bob.id(INBOX));
+    anna.sync(&drafts)?;
+    let body = base::Body.of([base::Type.text(1), base::Data.text("Grüße")]);
+    let draft = add("1", [email::To.text("bob@example.test"), email::Subject.text("First"), body]);
+    assert_eq!(statuses(&sync_twice(&mut anna, &drafts, &[draft])?), [1]);
+    let id = anna.sync(&drafts)?.find(email::Subject, "First")?;
+    assert_eq!(
+        statuses(&sync_twice(&mut anna, &drafts, &[change(&id, [email::Subject.text("Offer")])])?),
+        [0; 0]
+    );
+    assert_eq!(anna.sync(&drafts)?.values(email::Subject), ["Offer"]);
+    let send = change(&anna.folders[&drafts].find(email::Subject, "Offer")?, [])
+        .with(email2::Send.empty());
+    assert_eq!(statuses(&sync_twice(&mut anna, &drafts, &[send])?), [0; 0]);
+    assert!(anna.sync(&drafts)?.items.is_empty());
+
+    bob.folder_mut(&inbox).parameters = vec![options(0)];
+    let original = wait(TIMEOUT, || bob.sync(&inbox)?.find(email::Subject, "Offer"))?;
+    let reply = compose::SmartReply.of([
+        compose::ClientId.text("1"),
+        compose::SaveInSentItems.empty(),
+        compose::Source.of([compose::FolderId.text(&inbox), compose::ItemId.text(&original)]),
+        compose::Mime.opaque("To: anna@example.test\r\nSubject: Re: Offer\r\n\r\nThanks.\r\n"),
+    ]);
+    assert_eq!([bob.connection.send(&reply)?, bob.connection.send(&reply)?], [None, None]);
+    let own_inbox = anna.id(INBOX);
+    let id = wait(TIMEOUT, || anna.sync(&own_inbox)?.find(email::Subject, "Re: Offer"))?;
+    let text = anna.folders[&own_inbox].items[&id].at(&[base::Body, base::Data]).unwrap().as_text();
+    assert!(text.contains("Thanks.") && text.contains("Grüße"), "{text}");
+    assert_eq!(bob.sync(&inbox)?.values(email2::LastVerbExecuted), ["1"]);
+    assert_eq!(anna.sync(&own_inbox)?.items.len(), 1);
+    assert_eq!(anna.sync(&sent)?.values(email::Subject), ["Offer"]);
+    assert_eq!(bob.sync(&bob.id(SENT))?.values(email::Subject), ["Re: Offer"]);
+    Ok(())
+}
