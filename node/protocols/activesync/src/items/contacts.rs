@@ -187,8 +187,8 @@ impl Upload<'_> {
         }
     }
 
-    /// Some clients send an empty `Picture` for a photo that they have not changed. It therefore
-    /// erases the photo only if the client has received it and names `Picture` as supported.
+    /// An empty `Picture` erases a photo that the client has received, unless it is ghosted. iOS also
+    /// sends it for a photo that it has not changed, and so must name `Picture` as supported.
     fn picture(&self) -> Result<Option<Option<Vec<u8>>>> {
         let Some(text) = self.data.text_of(tag::Picture) else { return Ok(None) };
         let data = STANDARD.decode(text.split_whitespace().collect::<String>());
@@ -196,7 +196,10 @@ impl Upload<'_> {
         if !data.is_empty() {
             return Ok(Some(Some(data)));
         }
-        let is_supported = self.context.supported.iter().flatten().any(|one| *one == tag::Picture);
+        let is_supported = match &self.context.supported {
+            Some(all) => all.contains(&tag::Picture),
+            None => !["iPhone", "iPad", "iPod"].contains(&self.context.device_type.as_str()),
+        };
         Ok((is_supported && picture_to_send(&self.stored).is_some()).then_some(None))
     }
 }
@@ -283,6 +286,14 @@ mod tests {
         let large = CARD.replace("AAAA", &"AAAA".repeat(MAX_PICTURE_SIZE / 3));
         assert!(!rendered(&context(), &large).has(tag::Picture));
         assert!(keeps(supporting(&[tag::Picture]), &large));
+    }
+
+    #[test]
+    fn empty_picture_erases_the_photo_for_other_clients_without_a_supported_list() {
+        let context = ObjectContext { device_type: "TbSync".into(), ..context() };
+        let keeps = |data: Element| applied(&context, Some(CARD), &data).contains("PHOTO");
+        assert!(!keeps(ApplicationData.of([tag::Picture.empty()])));
+        assert!(keeps(ApplicationData.of([tag::FirstName.text("Anna")])));
     }
 
     #[test]
