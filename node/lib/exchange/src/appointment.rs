@@ -54,7 +54,8 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
-    fn is_owner(&self, address: &str) -> bool {
+    /// Returns whether an address belongs to the owner of the calendar.
+    pub fn is_owner(&self, address: &str) -> bool {
         self.owner_addresses.iter().any(|own| own.eq_ignore_ascii_case(address))
     }
 

@@ -11,10 +11,10 @@ mod parse;
 mod render;
 
 use posthouse_exchange::{
-    appointment::{Appointment, AppointmentError, Context},
-    meeting::unwrap_uid,
+    appointment::{Appointment, AppointmentError, Attendee, Context, Response, Role},
+    meeting::{respond, unwrap_uid},
 };
-use posthouse_groupware::Calendar;
+use posthouse_groupware::{Calendar, itip::ParticipationStatus};
 
 pub(crate) use self::{
     parse::original_start,
@@ -61,9 +61,37 @@ pub(crate) fn apply(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Ve
     let stored = Appointment::read(content, model)?;
     Ok(match (edit.instance, edit.data) {
         (Some(id), data) => parse::instance(context, id, data, stored)?.apply(content, model)?,
-        (None, Some(data)) => parse::series(context, data, Some(stored))?.apply(content, model)?,
+        (None, Some(data)) => change_series(context, content, data, stored)?,
         (None, None) => return Err(Error::Malformed),
     })
+}
+
+/// Before 16.1, a client can respond to a meeting by changing its own `AttendeeStatus` instead of
+/// sending MeetingResponse. It sends the reply to the organizer itself.
+fn change_series(
+    context: &ObjectContext,
+    content: &[u8],
+    data: &Element,
+    stored: Appointment,
+) -> Result<Vec<u8>> {
+    let model = model_context(context);
+    let own = |all: &[Attendee]| {
+        all.iter().find(|one| model.is_owner(&one.person.address)).map(|one| one.response)
+    };
+    let can_respond = context.version < Version::V16_1
+        && stored.role == Role::Attendee
+        && !stored.details.is_cancelled;
+    let old = own(&stored.details.attendees).filter(|_| can_respond);
+    let patch = parse::series(context, data, Some(stored))?;
+    let content = patch.apply(content, model)?;
+    let new = patch.details.attendees.as_deref().and_then(own);
+    let response = match new.filter(|new| old.is_some_and(|old| old != *new)) {
+        Some(Response::Accepted) => ParticipationStatus::Accepted,
+        Some(Response::Tentative) => ParticipationStatus::Tentative,
+        Some(Response::Declined) => ParticipationStatus::Declined,
+        Some(Response::NotResponded) | None => return Ok(content),
+    };
+    Ok(respond(&content, response, None, model)?)
 }
 
 /// Returns the children of `ApplicationData` in the response to an Add (the UID in 16.1), if any.

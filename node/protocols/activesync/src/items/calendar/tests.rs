@@ -283,6 +283,24 @@ fn attendees_get_mail_only_for_a_change_that_concerns_them() {
 }
 
 #[test]
+fn a_change_of_the_own_attendee_status_is_a_response_before_16() {
+    let status = |address: &str, number: u8| {
+        [c::Attendees
+            .of([c::Attendee.of([c::Email.text(address), c::AttendeeStatus.text(number)])])]
+    };
+    for phone in [Version::V14_0, Version::V14_1].map(Phone::new) {
+        for number in [2, 3, 4] {
+            let answered = phone.change(OUTLOOK, &status("Anna@example.org", number));
+            assert_eq!(phone.read(&answered).parse(c::ResponseType), Some(number));
+            assert_eq!(phone.change(&answered, &[]), answered);
+            assert_eq!(phone.change(&answered, &status("anna@example.org", 0)), answered);
+        }
+        assert_eq!(phone.change(OUTLOOK, &status("bob@example.net", 3)), OUTLOOK);
+    }
+    assert_eq!(Phone::new(Version::V16_1).change(OUTLOOK, &status("anna@example.org", 3)), OUTLOOK);
+}
+
+#[test]
 fn an_attendees_copy_never_invites_anybody() {
     for phone in VERSIONS.map(Phone::new) {
         let takeover = [
