@@ -40,7 +40,8 @@ export function unitsOf(setting: string): Units | undefined {
   if (setting.endsWith("bytes_per_second")) return BYTES.slice(0, -1).map((unit) => ({ ...unit, label: `${unit.label}/s` }));
   if (setting.endsWith("bytes")) return BYTES;
   const own = Object.entries(SECONDS_BY_SUFFIX).find(([suffix]) => setting.endsWith(suffix))?.[1];
-  return own ? SECONDS.filter((unit) => unit.worth >= own).map((unit) => ({ ...unit, worth: unit.worth / own })) : undefined;
+  const usual = own === SECONDS_BY_SUFFIX.minutes ? own : SECONDS_BY_SUFFIX.hours;
+  return own ? SECONDS.filter((unit) => unit.worth >= own).map((unit) => ({ ...unit, worth: unit.worth / own, usual: unit.worth === usual })) : undefined;
 }
 
 /** Returns the largest unit in which the value is a whole number. */
