@@ -2,12 +2,13 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use rustls::ClientConfig;
 
 use super::{Element, wbxml};
 use crate::{
+    cluster::wait,
     node::{PASSWORD, TestNode},
     wire::{LineStream, tls_config},
 };
@@ -24,6 +25,9 @@ pub struct Connection {
     pub device_type: String,
     pub version: &'static str,
     pub policy_key: String,
+    /// Whether [`Self::send`] repeats a request after HTTP status 503, which a cluster may send
+    /// during an election.
+    pub repeats_requests: bool,
 }
 
 #[derive(Debug)]
@@ -81,6 +85,7 @@ impl Connection {
             device_type: "iPhone".into(),
             version: "16.1",
             policy_key: "0".into(),
+            repeats_requests: false,
         }
     }
 
@@ -110,6 +115,12 @@ impl Connection {
     }
 
     pub fn send(&self, request: &Element) -> Result<Option<Element>> {
-        HttpResponse::read(self.start_command(request)?)?.document()
+        let attempt = || match self.start_command(request).and_then(HttpResponse::read) {
+            Ok(response) if response.status == 503 && self.repeats_requests => {
+                bail!("HTTP status 503")
+            }
+            result => Ok(result),
+        };
+        wait(self.timeout, attempt)??.document()
     }
 }

@@ -28,8 +28,9 @@ impl Load {
         edits_mail: bool,
     ) -> Result<PhoneLoad> {
         let endpoint = NodeEndpoint::for_node(cluster, 1)?;
-        let connection = Connection::to(endpoint.https, endpoint.tls, USER, "simulated");
-        let phone = wait(TIMEOUT, || Phone::new(connection.clone()).provisioned())?;
+        let mut connection = Connection::to(endpoint.https, endpoint.tls, USER, "simulated");
+        connection.repeats_requests = true;
+        let phone = Phone::new(connection).provisioned()?;
         let (nodes, shared) = (self.shared.clone(), self.shared.clone());
         let route: Route = Box::new(move |number, connection| {
             let NodeEndpoint { https, tls, .. } = nodes.endpoint(number % nodes.count() + 1)?;

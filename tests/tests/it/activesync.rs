@@ -1,6 +1,7 @@
 //! Tests ActiveSync on real nodes with the simulated phone.
 
 mod cluster;
+mod devices;
 mod folders;
 mod mail;
 mod objects;
@@ -11,7 +12,7 @@ use anyhow::{Context, Result};
 use posthouse_tests::{
     activesync::{
         Connection, Element, HttpResponse, Phone,
-        tags::{air_sync, ping},
+        tags::{air_sync, move_items, ping},
         wbxml::Tag,
     },
     node::{PASSWORD, TestNode},
@@ -48,6 +49,18 @@ fn commands(collection: &Element) -> Vec<Tag> {
 fn statuses(collection: &Element) -> Vec<u16> {
     let all = collection.child(air_sync::Responses).map_or(&[][..], Element::children);
     all.iter().filter_map(|response| response.parse(air_sync::Status)).collect()
+}
+
+/// Moves an item, and returns its new id.
+fn move_item(phone: &Phone, item: &str, from: &str, to: &str) -> Result<String> {
+    let fields = [
+        move_items::SrcMsgId.text(item),
+        move_items::SrcFldId.text(from),
+        move_items::DstFldId.text(to),
+    ];
+    let response = phone.send(&move_items::MoveItems.of([move_items::Move.of(fields)]))?;
+    let id = response.at(&[move_items::Response, move_items::DstMsgId]);
+    Ok(id.with_context(|| format!("{response:?}"))?.as_text().into())
 }
 
 /// Reads the response to a Ping: its status and its folders.

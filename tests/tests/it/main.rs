@@ -5,7 +5,6 @@
 
 mod activesync;
 mod activesync_clients;
-mod activesync_devices;
 mod ad_join;
 mod ad_sources;
 mod ad_trust;

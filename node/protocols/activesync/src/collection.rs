@@ -4,6 +4,8 @@
 //! owner. An item is identified by its folder and its UID or object id. Ids survive renaming and
 //! are never reused.
 
+use std::{collections::HashMap, time::Duration};
+
 use posthouse_calendar::CollectionView;
 use posthouse_directory::{AccountId, MailboxAccess, ShareAccess};
 use posthouse_mailbox::MailboxView;
@@ -13,14 +15,15 @@ use posthouse_store::{
 };
 
 use crate::{
+    ActiveSync,
     error::{Error, Result},
     session::Session,
 };
 
+/// How long a request waits for another account's store that has just been unreachable.
+const UNREACHABLE_STORE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The id of the Outbox, which Android requires. It is always empty.
 pub(crate) const OUTBOX: &str = "outbox";
-/// The prefix of the id of the folder that groups another account's shared folders.
-pub(crate) const OWNER_PREFIX: &str = "owner-";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
@@ -211,6 +214,11 @@ pub(crate) fn owner_tag(owner: AccountId) -> String {
     format!("{:012x}", owner.0.as_u128() & 0xffff_ffff_ffff)
 }
 
+/// Returns the id of the folder that groups another account's shared folders.
+pub(crate) fn owner_folder_id(owner: AccountId) -> String {
+    format!("owner-{}", owner_tag(owner))
+}
+
 fn collection_id(folder: FolderId, other_owner: Option<AccountId>) -> String {
     match other_owner {
         None => folder.0.to_string(),
@@ -268,7 +276,7 @@ impl Session {
 
     /// Looks up a folder, and checks that the user may read it.
     pub(crate) async fn collection(&self, id: &str) -> Result<Collection> {
-        self.collections(&[id]).await?.pop().flatten().ok_or(Error::NoSuchFolder)
+        self.collections(&[id]).await?.pop().unwrap_or(Err(Error::NoSuchFolder))
     }
 
     /// Looks up a mail folder, and checks that the user may read it.
@@ -279,28 +287,63 @@ impl Session {
         }
     }
 
-    /// Looks up several folders, reading each mailbox once.
-    pub(crate) async fn collections(&self, ids: &[&str]) -> Result<Vec<Option<Collection>>> {
-        let is_empty = |id: &str| id == OUTBOX || id.starts_with(OWNER_PREFIX);
-        let empty = |id: &&str| is_empty(id).then(|| Collection::Empty((*id).to_owned()));
-        let mut found: Vec<_> = ids.iter().map(empty).collect();
-        let mut owners: Vec<_> =
-            ids.iter().filter(|id| !is_empty(id)).map(|id| tag_of(id)).collect();
-        owners.sort_unstable();
-        owners.dedup();
-        for tag in owners {
-            let Some(view) = self.mailbox_by_tag(tag) else { continue };
-            let mail = self.mail_folders(&view).await?.into_iter().map(Collection::Mail);
-            fill(&mut found, ids, mail);
-            if ids.iter().zip(&found).any(|(id, slot)| slot.is_none() && tag_of(id) == tag) {
-                let objects = match &view.shared_access {
-                    None => self.own_object_folders().await?,
-                    Some(access) => self.shared_object_folders(access).await?,
-                };
-                fill(&mut found, ids, objects.into_iter().map(Collection::Objects));
+    /// Looks up several folders, reading each mailbox once. If another account's mailbox is
+    /// unavailable, only its own folders have an error.
+    pub(crate) async fn collections(&self, ids: &[&str]) -> Result<Vec<Result<Collection>>> {
+        let mut by_owner: HashMap<Option<&str>, Vec<&str>> = HashMap::new();
+        ids.iter().for_each(|id| by_owner.entry(tag_of(id)).or_default().push(id));
+        let mut found = HashMap::new();
+        for (tag, ids) in by_owner {
+            let all = match self.mailbox_by_tag(tag) {
+                None => Ok(HashMap::new()),
+                Some(view) if view.is_own() => Ok(self.collections_in(&view, &ids).await?),
+                Some(view) => self.in_shared_mailbox(&view, self.collections_in(&view, &ids)).await,
+            };
+            found.insert(tag, all);
+        }
+        let collection = |id: &&str| match found.get(&tag_of(id)) {
+            Some(Err(error)) => Err(error.clone()),
+            Some(Ok(all)) => all.get(*id).cloned().ok_or(Error::NoSuchFolder),
+            None => Err(Error::NoSuchFolder),
+        };
+        Ok(ids.iter().map(collection).collect())
+    }
+
+    /// Reads as many of a mailbox's folders as it takes to find `ids`.
+    async fn collections_in(
+        &self,
+        view: &MailboxView,
+        ids: &[&str],
+    ) -> Result<HashMap<String, Collection>> {
+        let empty = if view.is_own() { OUTBOX.to_owned() } else { owner_folder_id(view.owner.id) };
+        let mail = self.mail_folders(view).await?.into_iter().map(Collection::Mail);
+        let by_id = |one: Collection| (one.id().to_owned(), one);
+        let mut all: HashMap<_, _> = mail.chain([Collection::Empty(empty)]).map(by_id).collect();
+        if !ids.iter().all(|id| all.contains_key(*id)) {
+            let objects = match &view.shared_access {
+                None => self.own_object_folders().await?,
+                Some(access) => self.shared_object_folders(access).await?,
+            };
+            all.extend(objects.into_iter().map(Collection::Objects).map(by_id));
+        }
+        Ok(all)
+    }
+
+    /// Reads from another account's mailbox, without letting a store that is down delay the user's
+    /// own mail for long.
+    pub(crate) async fn in_shared_mailbox<T>(
+        &self,
+        view: &MailboxView,
+        read: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        let ActiveSync { stores, env, .. } = &*self.server;
+        let is_down = !stores.is_reachable(stores.store_of(view.mailbox()));
+        tokio::select! {
+            result = read => result,
+            () = env.clock.sleep(UNREACHABLE_STORE_TIMEOUT), if is_down => {
+                Err(Error::Unavailable("the store of a shared folder is unreachable".into()))
             }
         }
-        Ok(found)
     }
 
     fn mailbox_by_tag(&self, tag: Option<&str>) -> Option<MailboxView> {
@@ -312,11 +355,4 @@ impl Session {
 
 fn tag_of(collection: &str) -> Option<&str> {
     collection.split_once('-').map(|(_, tag)| tag)
-}
-
-fn fill(found: &mut [Option<Collection>], ids: &[&str], all: impl Iterator<Item = Collection>) {
-    let all: std::collections::HashMap<_, _> = all.map(|one| (one.id().to_owned(), one)).collect();
-    for (slot, id) in found.iter_mut().zip(ids).filter(|(slot, _)| slot.is_none()) {
-        *slot = all.get(*id).cloned();
-    }
 }

@@ -23,7 +23,7 @@ pub(crate) mod status {
 
 /// The reason why a command, or one operation in it, has failed. A command translates the variants
 /// for which it has codes of its own. The endpoint answers all others.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Error {
     /// The response has only this status below its root.
     Status(u16),

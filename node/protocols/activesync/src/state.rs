@@ -28,6 +28,19 @@ pub struct CollectionState {
     pub(crate) supported: Option<Vec<(u8, u8)>>,
     /// The items that the device has put into the collection itself, until its sync key covers them.
     pub(crate) own_items: Vec<u64>,
+    /// The drafts that the device has last written, oldest first.
+    pub(crate) drafts: Vec<DraftVersion>,
+}
+
+/// Each edit stores a draft under a new UID. A device that has lost the response still uses the
+/// previous name of the draft.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DraftVersion {
+    /// A hash of the server id or the client id by which the device has named the draft.
+    pub(crate) name: u64,
+    /// A hash of the command that wrote this version.
+    pub(crate) command: u64,
+    pub(crate) uid: u32,
 }
 
 impl CollectionState {

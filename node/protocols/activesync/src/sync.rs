@@ -13,7 +13,7 @@ pub(crate) mod ping;
 mod plan;
 mod upload;
 
-use std::time::Duration;
+use std::{collections::HashSet, time::Duration};
 
 use self::{download::Budget, key::SyncKey, plan::Target, upload::Upload};
 use crate::{
@@ -68,8 +68,14 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
         let mut budget = Budget::new(window(request).unwrap_or(MAX_WINDOW));
         let (mut responses, mut is_news) = (Vec::new(), false);
         for (request, collection) in requests.iter().zip(session.collections(&ids).await?) {
-            let response =
-                Box::pin(sync_collection(session, request, collection, &mut budget)).await?;
+            let response = Box::pin(sync_collection(
+                session,
+                request,
+                collection,
+                ids.len() == 1,
+                &mut budget,
+            ))
+            .await?;
             is_news |= has_news(request, &response);
             responses.push(response);
         }
@@ -93,7 +99,9 @@ fn collection_requests(request: &Element) -> Result<Vec<&Element>> {
     let is_complete =
         |one: &&Element| one.has(air_sync::SyncKey) && one.has(air_sync::CollectionId);
     let count: usize = all.iter().map(|one| commands(one).len()).sum();
-    if count <= MAX_COMMANDS && all.iter().all(is_complete) { Ok(all) } else { Err(PROTOCOL_ERROR) }
+    let ids: HashSet<_> = all.iter().map(|one| one.text_of(air_sync::CollectionId)).collect();
+    let is_valid = count <= MAX_COMMANDS && ids.len() == all.len() && all.iter().all(is_complete);
+    is_valid.then_some(all).ok_or(PROTOCOL_ERROR)
 }
 
 fn commands(request: &Element) -> &[Element] {
@@ -133,7 +141,8 @@ fn requested_options(request: &Element, collection: &Collection) -> Option<Optio
 async fn sync_collection(
     session: &Session,
     request: &Element,
-    collection: Option<Collection>,
+    collection: Result<Collection>,
+    is_alone: bool,
     budget: &mut Budget,
 ) -> Result<Element> {
     let (id, sent_key) =
@@ -147,19 +156,25 @@ async fn sync_collection(
         ])
     };
     let result = match collection {
-        None => Err(Error::NoSuchFolder),
-        Some(collection) if sent_key == "0" => {
-            start(session, request, &collection).await.map(|key| Some((key, Vec::new())))
+        // A shared mailbox that is down must not hold up the other collections.
+        Err(Error::Unavailable(_))
+            if !is_alone && sent_key != "0" && commands(request).is_empty() =>
+        {
+            return Ok(response(sent_key, SUCCESS));
         }
-        Some(collection) => resume(session, request, collection, budget).await,
+        Err(error) => Err(error),
+        Ok(collection) if sent_key == "0" => {
+            start(session, request, &collection).await.map(|key| (key, Vec::new()))
+        }
+        Ok(collection) => resume(session, request, collection, budget).await,
     };
     match result {
-        Ok(Some((key, content))) => {
+        Ok((key, content)) => {
             let key = key.encode();
             session.server.devices.note_sync_key(session.device_key(), id, &key);
             Ok(response(&key, SUCCESS).with_all(content))
         }
-        Ok(None) => Ok(response("0", INVALID_KEY)),
+        Err(Error::Status(INVALID_KEY)) => Ok(response("0", INVALID_KEY)),
         Err(Error::NoSuchFolder) => Ok(response(sent_key, HIERARCHY_CHANGED)),
         Err(error) => Err(error),
     }
@@ -177,34 +192,33 @@ async fn start(session: &Session, request: &Element, collection: &Collection) ->
     let state = CollectionState {
         options: requested_options(request, collection).unwrap_or_default(),
         supported: request.child(air_sync::Supported).map(tags),
-        own_items: Vec::new(),
+        ..CollectionState::default()
     };
     State::new(session, collection.id()).put(&state).await?;
     Ok(SyncKey::initial(collection, session.server.env.random.u64() as u32))
 }
 
-/// Returns the next key and the content of the response, or `None` if the key is invalid.
+/// Returns the next key and the content of the response.
 async fn resume(
     session: &Session,
     request: &Element,
     collection: Collection,
     budget: &mut Budget,
-) -> Result<Option<(SyncKey, Vec<Element>)>> {
+) -> Result<(SyncKey, Vec<Element>)> {
     let key = request.text_of(air_sync::SyncKey).unwrap_or_default();
     let options = requested_options(request, &collection);
-    let Some(mut target) = Target::load(session, collection, key, options).await? else {
-        return Ok(None);
-    };
+    let target = Target::load(session, collection, key, options).await?;
+    let mut target = target.ok_or(Error::Status(INVALID_KEY))?;
     if session.is_quarantined {
         // A new key would tell the device that its changes have been stored.
         return if commands(request).is_empty() {
-            Ok(Some((target.key, Vec::new())))
+            Ok((target.key, Vec::new()))
         } else {
             Err(Error::Denied)
         };
     }
     target.drop_covered_own_items();
-    let upload = Upload::execute(session, &mut target, request).await?;
+    let upload = Upload::execute(session, &mut target, request, budget).await?;
     let mut download = download::Download::default();
     if request.flag_of(air_sync::GetChanges).unwrap_or(true) {
         let window = window(request).unwrap_or(DEFAULT_WINDOW);
@@ -217,5 +231,5 @@ async fn resume(
         (!upload.responses.is_empty()).then(|| air_sync::Responses.of(upload.responses)),
         (!commands.is_empty()).then(|| air_sync::Commands.of(commands)),
     ];
-    Ok(Some((target.save(session).await?, content.into_iter().flatten().collect())))
+    Ok((target.save(session).await?, content.into_iter().flatten().collect()))
 }

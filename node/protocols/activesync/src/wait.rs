@@ -54,6 +54,15 @@ pub(crate) fn check_heartbeat(session: &Session, seconds: u64) -> Result<Duratio
     if allowed == seconds { Ok(Duration::from_secs(seconds)) } else { Err(allowed) }
 }
 
+/// Ends the device's waiting request with this command, if this node has one.
+pub(crate) fn end_waiting(session: &Session, command: Command) {
+    if let Some(request) =
+        session.server.state.waiters.requests.lock().get(&(session.device_key(), command))
+    {
+        request.send_replace(());
+    }
+}
+
 /// The reason why a wait has ended.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wake {
@@ -76,7 +85,7 @@ impl<'a> Waiter<'a> {
     /// caller must read the collections again afterwards, or it could miss a change.
     pub(crate) fn new(
         session: &'a Session,
-        collections: &[Option<Collection>],
+        collections: &[Result<Collection>],
         heartbeat: Duration,
     ) -> Self {
         let waiters = &session.server.state.waiters;

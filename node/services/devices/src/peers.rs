@@ -22,7 +22,7 @@ use crate::{
 
 /// The number of this service between nodes. It follows the constants of [`Service`].
 const SERVICE: Service = Service(34);
-const SYNC_KEY_TIMEOUT: Duration = Duration::from_millis(300);
+const SYNC_KEY_TIMEOUT: Duration = Duration::from_secs(5);
 const TRACE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The position of a variant is its tag on the wire, so new variants must be appended.
@@ -78,7 +78,7 @@ impl DeviceService {
     }
 
     /// Returns the pairs of collection and sync key that the other nodes have noted. Nodes that are
-    /// known to be unreachable are skipped, and so are those that do not respond within 300 ms.
+    /// known to be unreachable are skipped, and so are those that do not respond in time.
     pub async fn peer_sync_keys(&self, device: DeviceKey) -> Vec<(String, String)> {
         let query = Query::SyncKeys(stored_key(device));
         let responses = self.ask_peers::<Vec<(String, String)>>(query, SYNC_KEY_TIMEOUT).await;

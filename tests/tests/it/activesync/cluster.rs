@@ -21,7 +21,9 @@ fn connect_to(phone: &mut Phone, cluster: &TestCluster, number: usize) -> Result
 #[test]
 fn push_works_on_any_node_and_a_mailbox_move_costs_one_repeated_request() -> Result<()> {
     let cluster = TestCluster::start(3)?;
-    let mut phone = Phone::set_up(cluster.node(1), "anna", "phone")?;
+    let connection = Connection::new(cluster.node(1), "anna", "phone")?;
+    let mut phone =
+        Phone::new(Connection { repeats_requests: true, ..connection }).provisioned()?;
     let [inbox, drafts, book, sent] = [INBOX, DRAFTS, CONTACTS, SENT].map(|kind| phone.id(kind));
     for number in 1..=3 {
         phone.sync(&inbox)?;

@@ -3,14 +3,15 @@
 use anyhow::Result;
 use posthouse_tests::{
     activesync::{
-        DRAFTS, Element, INBOX, NOTES, Phone, change, delete,
-        tags::{air_sync, email, folders},
+        CALENDAR, DRAFTS, Element, INBOX, NOTES, Phone, change, delete,
+        tags::{air_sync, calendar, email, folders, item_operations, resolve},
         wbxml::Tag,
     },
+    dav::{DavClient, day, event},
     node::TestNode,
 };
 
-use super::{append, commands, imap, phone_with, statuses};
+use super::{append, commands, imap, move_item, phone_with, statuses};
 
 /// Sends a folder command twice, as after a lost response, and returns its status and new id.
 fn edit(phone: &mut Phone, command: Tag, fields: &[Element]) -> Result<(u16, String)> {
@@ -36,6 +37,7 @@ fn default_folders_are_listed_once_and_own_folders_can_be_edited() -> Result<()>
     let node = TestNode::start()?;
     let mut imap = imap(&node, "anna")?;
     imap.ok("DELETE Drafts")?;
+    imap.ok("RENAME Sent Mail/Sent")?;
     let (mut phone, mut other) =
         (Phone::set_up(&node, "anna", "one")?, Phone::set_up(&node, "anna", "two")?);
     for kind in 2..=10 {
@@ -57,6 +59,11 @@ fn default_folders_are_listed_once_and_own_folders_can_be_edited() -> Result<()>
         (folders::FolderCreate, named("999999", "Lost", folders::Type.text(12)), 5),
         (folders::FolderCreate, named("0", "a/b", folders::Type.text(12)), 10),
         (folders::FolderUpdate, named("0", "Other", folders::ServerId.text(&drafts)), 3),
+        (
+            folders::FolderDelete,
+            named("0", "", folders::ServerId.text(phone.id_by_name("Mail")?)),
+            3,
+        ),
         (folders::FolderUpdate, named(&child, "Loop", folders::ServerId.text(&projects)), 5),
         (folders::FolderUpdate, named("0", "Work", folders::ServerId.text(&projects)), 1),
         (folders::FolderUpdate, named("0", "Vendors", folders::ServerId.text(&book)), 1),
@@ -132,5 +139,106 @@ fn shared_folders_follow_rights_and_subscriptions() -> Result<()> {
         "12"
     );
     assert_eq!(phone.folder_sync()?, 2);
+    Ok(())
+}
+
+#[test]
+fn shared_calendars_show_only_what_the_right_allows() -> Result<()> {
+    let node = TestNode::start()?;
+    let (bob, date) = (DavClient::new(&node, Vec::new(), "bob")?, day(3));
+    for (name, lines) in
+        [("Budget", "T090000Z\r\nCLASS:PUBLIC"), ("Dentist", "T100000Z\r\nCLASS:PRIVATE")]
+    {
+        bob.put(
+            name,
+            &event(name, &format!("SUMMARY:{name}\r\nDURATION:PT30M\r\nDTSTART:{date}{lines}")),
+        )?;
+    }
+    let share =
+        |access| node.json(["folder", "share", "bob", "Calendar", "anna", "--access", access]);
+    share("busy")?;
+    let mut phone = Phone::set_up(&node, "anna", "phone")?;
+    let id = phone
+        .folders
+        .iter()
+        .find(|(_, one)| one.name.starts_with("Calendar (Bob"))
+        .unwrap()
+        .0
+        .clone();
+    let text = format!("{:?}", phone.sync(&id)?.items);
+    assert!(
+        phone.folders[&id].items.len() == 2
+            && !text.contains("Budget")
+            && !text.contains("Dentist"),
+        "{text}"
+    );
+    share("write")?;
+    assert_eq!(phone.sync(&id)?.values(calendar::Subject), ["Budget", "Busy"]);
+    let private = phone.folders[&id].find(calendar::Subject, "Busy")?;
+    for command in [change(&private, [calendar::Subject.text("Party")]), delete(&private)] {
+        assert_eq!(statuses(&phone.sync_once(&id, &[command])?), [6]);
+        assert_eq!(phone.sync(&id)?.values(calendar::Subject), ["Budget", "Busy"]);
+    }
+
+    let (from, to) = (format!("{date}T083000Z"), format!("{date}T110000Z"));
+    let span = resolve::Availability.of([resolve::StartTime.text(from), resolve::EndTime.text(to)]);
+    let response = phone.send(
+        &resolve::ResolveRecipients
+            .of([resolve::To.text("bob@example.test"), resolve::Options.of([span])]),
+    )?;
+    let digits = response.at(&[
+        resolve::Response,
+        resolve::Recipient,
+        resolve::Availability,
+        resolve::MergedFreeBusy,
+    ]);
+    assert_eq!(digits.map(Element::as_text), Some("02020"), "{response:?}");
+    Ok(())
+}
+
+#[test]
+fn items_move_to_public_folders_and_other_calendars_once() -> Result<()> {
+    let node = TestNode::start()?;
+    node.json(["public-folder", "add", "News"])?;
+    node.json(["folder", "share", "public-folders", "News", "anna", "--access", "write"])?;
+    append(&mut imap(&node, "anna")?, "INBOX", "Party", 0, "Hello.")?;
+    let (mut phone, mut bob) =
+        (Phone::set_up(&node, "anna", "phone")?, Phone::set_up(&node, "bob", "phone")?);
+    let (inbox, news) = (phone.id(INBOX), phone.id_by_name("News")?);
+    assert_eq!(phone.folders[&phone.folders[&news].parent].name, "Public Folders");
+    let item = phone.sync(&inbox)?.find(email::Subject, "Party")?;
+    assert_eq!(move_item(&phone, &item, &inbox, &news)?, move_item(&phone, &item, &inbox, &news)?);
+    assert_eq!(
+        (phone.sync(&inbox)?.items.len(), bob.sync(&news)?.values(email::Subject)),
+        (0, vec!["Party"])
+    );
+    let empty = item_operations::ItemOperations
+        .of([item_operations::EmptyFolderContents.of([air_sync::CollectionId.text(&news)])]);
+    for (user, status, remaining) in [(&bob, "16", 1), (&phone, "1", 0)] {
+        let response = user.send(&empty)?;
+        let found = response.at(&[
+            item_operations::Response,
+            item_operations::EmptyFolderContents,
+            item_operations::Status,
+        ]);
+        assert_eq!(
+            (found.map(Element::as_text), user.clone().sync(&news)?.items.len()),
+            (Some(status), remaining)
+        );
+    }
+
+    // The event is older than the other calendar's key, and must still arrive there as an addition.
+    let own = phone.id(CALENDAR);
+    let item = phone.add(&own, [calendar::StartTime.text(format!("{}T090000Z", day(1)))])?;
+    let (_, other) =
+        edit(&mut phone, folders::FolderCreate, &named("0", "Private", folders::Type.text(13)))?;
+    phone.folders.insert(other.clone(), Default::default());
+    phone.sync(&other)?;
+    let moved = move_item(&phone, &item, &own, &other)?;
+    assert_eq!(move_item(&phone, &item, &own, &other)?, moved);
+    assert_eq!(
+        (phone.sync(&own)?.items.len(), phone.sync(&other)?.items.contains_key(&moved)),
+        (0, true)
+    );
     Ok(())
 }

@@ -4,13 +4,13 @@ use anyhow::{Context, Result};
 use posthouse_tests::{
     activesync::{
         DRAFTS, Element, INBOX, Phone, SENT, TRASH, add, change, delete, options,
-        tags::{air_sync, base, compose, email, email2, estimate, move_items},
+        tags::{air_sync, base, compose, email, email2, estimate},
     },
     cluster::{TIMEOUT, wait},
     node::TestNode,
 };
 
-use super::{append, commands, imap, phone_with, statuses};
+use super::{append, commands, imap, move_item, phone_with, statuses};
 
 fn estimate(phone: &Phone, id: &str) -> Result<usize> {
     let collection = estimate::Collection
@@ -97,17 +97,6 @@ fn responses_are_limited_in_size_and_broken_messages_block_nothing() -> Result<(
     Ok(())
 }
 
-fn move_item(phone: &Phone, item: &str, from: &str, to: &str) -> Result<String> {
-    let fields = [
-        move_items::SrcMsgId.text(item),
-        move_items::SrcFldId.text(from),
-        move_items::DstFldId.text(to),
-    ];
-    let response = phone.send(&move_items::MoveItems.of([move_items::Move.of(fields)]))?;
-    let id = response.at(&[move_items::Response, move_items::DstMsgId]);
-    Ok(id.with_context(|| format!("{response:?}"))?.as_text().into())
-}
-
 #[test]
 fn own_changes_are_not_echoed_and_moves_name_the_new_id() -> Result<()> {
     let node = TestNode::start()?;
@@ -146,6 +135,27 @@ fn own_changes_are_not_echoed_and_moves_name_the_new_id() -> Result<()> {
 fn sync_twice(phone: &mut Phone, id: &str, commands: &[Element]) -> Result<Element> {
     phone.send(&phone.sync_request(id, commands))?;
     phone.sync_once(id, commands)
+}
+
+#[test]
+fn a_draft_that_is_edited_after_a_lost_response_keeps_its_last_version() -> Result<()> {
+    let node = TestNode::start()?;
+    let (mut phone, mut other) =
+        (Phone::set_up(&node, "anna", "one")?, Phone::set_up(&node, "anna", "two")?);
+    let (drafts, subject) = (phone.id(DRAFTS), |text| [email::Subject.text(text)]);
+    phone.sync(&drafts)?;
+    phone.send(&phone.sync_request(&drafts, &[add("1", subject("a"))]))?;
+    let id = phone.add(&drafts, subject("b"))?;
+    assert_eq!(other.sync(&drafts)?.values(email::Subject), ["b"]);
+    for text in ["c", "d"] {
+        phone.send(&phone.sync_request(&drafts, &[change(&id, subject(text))]))?;
+        assert_eq!(other.sync(&drafts)?.values(email::Subject), [text]);
+    }
+    let send = change(&id, [email::To.text("bob@example.test")]).with(email2::Send.empty());
+    assert_eq!(statuses(&phone.sync_once(&drafts, &[send])?), [0; 0]);
+    assert!(phone.sync(&drafts)?.items.is_empty() && other.sync(&drafts)?.items.is_empty());
+    assert_eq!(other.sync(&other.id(SENT))?.values(email::Subject), ["d"]);
+    Ok(())
 }
 
 #[test]

@@ -5,7 +5,9 @@ use posthouse_tests::{
     activesync::{
         CALENDAR, CONTACTS, Connection, Element, INBOX, NOTES, Phone, TASKS, add, change, delete,
         options,
-        tags::{air_sync, base, calendar, contacts, email, meeting_response, notes, tasks},
+        tags::{
+            air_sync, base, calendar, compose, contacts, email, meeting_response, notes, tasks,
+        },
     },
     cluster::{TIMEOUT, wait},
     dav::{DavClient, day, event},
@@ -180,6 +182,23 @@ fn own_items_are_stored_once_and_conflicts_have_a_winner() -> Result<()> {
         );
         assert_eq!(other.sync(&id)?.items[&first].text_of(field), Some("client"));
     }
+
+    // Android gives a contact another client id in each attempt. A copy of the device that has the
+    // key from before receives what the original has written.
+    let id = other.id(CONTACTS);
+    let (mut copy, first) =
+        (other.clone(), other.folders[&id].find(contacts::FirstName, "client")?);
+    let attempt =
+        |ids: [&str; 2]| ids.map(|client_id| add(client_id, [contacts::FirstName.text("twin")]));
+    other.send(&other.sync_request(&id, &attempt(["new_1", "new_2"])))?;
+    other.sync_once(&id, &attempt(["new_3", "new_4"]))?;
+    other.sync_once(&id, &[change(&first, [contacts::FirstName.text("last")])])?;
+    for device in [&mut other, &mut copy] {
+        assert_eq!(
+            device.sync(&id)?.values(contacts::FirstName),
+            ["b", "c", "d", "last", "twin", "twin"]
+        );
+    }
     Ok(())
 }
 
@@ -235,15 +254,52 @@ fn invitations_and_replies_are_sent_once_by_the_side_that_the_version_names() ->
             .cloned();
         status.filter(|status| status.as_text() == "3").context("no reply")
     })?;
-    wait(TIMEOUT, || {
-        (node.json(["queue", "list"])? == serde_json::json!([]))
-            .then_some(())
-            .context("mail is queued")
-    })?;
+    wait_until_delivered(&node)?;
     assert_eq!(bob.sync(&inbox)?.items.len(), 1);
     assert_eq!(
         anna.sync(&anna.id(INBOX))?.values(email::MessageClass),
         ["IPM.Schedule.Meeting.Resp.Pos"]
     );
     Ok(())
+}
+
+#[test]
+fn an_invitation_that_a_phone_sends_itself_again_and_again_arrives_once() -> Result<()> {
+    let node = TestNode::start()?;
+    let (anna, mut bob) =
+        (phone_with(&node, "14.1", "iPhone")?, Phone::set_up(&node, "bob", "phone")?);
+    let lines = format!(
+        "SUMMARY:Budget\r\nDTSTART:{}T090000Z\r\nDURATION:PT1H\r\nORGANIZER:mailto:anna@example.test\r\n\
+         ATTENDEE;RSVP=TRUE:mailto:bob@example.test",
+        day(3)
+    );
+    let request = event("budget", &lines).replace("VERSION:2.0", "VERSION:2.0\r\nMETHOD:REQUEST");
+    for attempt in 0..3 {
+        let message = format!(
+            "From: anna@example.test\r\nTo: bob@example.test\r\nSubject: Budget\r\nMessage-ID: <{attempt}@phone>\r\n\
+             MIME-Version: 1.0\r\nContent-Type: text/calendar; method=REQUEST\r\n\r\n{request}"
+        );
+        assert_eq!(
+            anna.connection.send(
+                &compose::SendMail
+                    .of([compose::ClientId.text(attempt), compose::Mime.opaque(message)])
+            )?,
+            None
+        );
+    }
+    wait_until_delivered(&node)?;
+    assert_eq!(bob.sync(&bob.id(CALENDAR))?.values(calendar::Subject), ["Budget"]);
+    assert_eq!(
+        bob.sync(&bob.id(INBOX))?.values(email::MessageClass),
+        ["IPM.Schedule.Meeting.Request"]
+    );
+    Ok(())
+}
+
+fn wait_until_delivered(node: &TestNode) -> Result<()> {
+    wait(TIMEOUT, || {
+        (node.json(["queue", "list"])? == serde_json::json!([]))
+            .then_some(())
+            .context("mail is queued")
+    })
 }

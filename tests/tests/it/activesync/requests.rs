@@ -27,6 +27,10 @@ fn invalid_requests_get_the_status_of_the_protocol() -> Result<()> {
     let deep = [&valid[..6], &[0x56; 10_000]].concat();
     let large = wbxml::encode(&folders::FolderSync.text("x".repeat(1 << 20)));
     let partial = wbxml::encode(&air_sync::Sync.of([air_sync::Partial.empty()]));
+    let outbox =
+        air_sync::Collection.of([air_sync::SyncKey.text(0), air_sync::CollectionId.text("outbox")]);
+    let twice =
+        wbxml::encode(&air_sync::Sync.of([air_sync::Collections.of([outbox.clone(), outbox])]));
     for (command, body, expected) in [
         ("FolderSync", &valid[..], "9"),
         ("FolderSync", &valid[..9], "102"),
@@ -34,6 +38,7 @@ fn invalid_requests_get_the_status_of_the_protocol() -> Result<()> {
         ("FolderSync", &deep, "103"),
         ("FolderSync", &large, "101"),
         ("Sync", &valid, "103"),
+        ("Sync", &twice, "4"),
         ("Sync", b"", "13"),
         ("Sync", &partial, "13"),
         ("Ping", b"", "3"),
@@ -56,7 +61,9 @@ fn invalid_requests_get_the_status_of_the_protocol() -> Result<()> {
     let bobs_inbox = bob.id(INBOX);
     bob.folder_mut(&bobs_inbox).key = key;
     bob.folders.insert(inbox.clone(), Default::default());
-    for (id, expected) in [(&bobs_inbox, 3), (&inbox, 12)] {
+    let unknown = "owner-0123456789ab".to_owned();
+    bob.folders.insert(unknown.clone(), Default::default());
+    for (id, expected) in [(&bobs_inbox, 3), (&inbox, 12), (&unknown, 12)] {
         let response = bob.send(&bob.sync_request(id, &[]))?;
         let status = response.at(&[air_sync::Collections, air_sync::Collection, air_sync::Status]);
         assert_eq!(status, Some(&air_sync::Status.text(expected)));

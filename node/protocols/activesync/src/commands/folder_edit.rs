@@ -215,6 +215,11 @@ async fn delete(session: &Session, request: &Element, known: &mut KnownFolders) 
 async fn delete_mail_folder(session: &Session, top: &MailFolder) -> Result<()> {
     let mut all = session.own_mail_folders().await?;
     all.retain(|one| one.id == top.id || is_descendant(&one.folder.name, &top.folder.name));
+    if all.iter().any(|one| {
+        matches!(one.folder.purpose, FolderUse::Drafts | FolderUse::Sent | FolderUse::Trash)
+    }) {
+        return Err(Error::Denied);
+    }
     all.sort_by(|one, other| other.folder.name.cmp(&one.folder.name));
     let mailbox = top.mailbox();
     for MailFolder { folder, .. } in all {

@@ -8,8 +8,10 @@ use crate::{
     collection::{Collection, ObjectFolder},
     error::{Error, Result},
     items,
+    request_line::Command,
     session::Session,
     state::{CollectionState, State},
+    wait,
     wbxml::{Element, tags::move_items},
 };
 
@@ -30,14 +32,18 @@ pub(super) async fn handle(session: &Session, request: &Element) -> Result<Eleme
         .flat_map(|one| [move_items::SrcFldId, move_items::DstFldId].map(|tag| one.text_of(tag)));
     let ids: Vec<&str> = fields.map(Option::unwrap_or_default).collect();
     let collections = session.collections(&ids).await?;
+    if session.is_outlook() {
+        // A waiting Sync would add the moved items before they are noted below.
+        wait::end_waiting(session, Command::Sync);
+    }
     let (mut responses, mut moved) = (Vec::new(), HashMap::<&str, Vec<u64>>::new());
     for (one, pair) in moves.iter().zip(collections.as_chunks().0) {
         let item = one.text_of(move_items::SrcMsgId).unwrap_or_default();
         let (status, new_id) = match pair {
-            [None, _] => (INVALID_SOURCE, None),
-            [_, None] => (INVALID_DESTINATION, None),
-            [Some(from), Some(to)] if from.id() == to.id() => (SAME_FOLDER, None),
-            [Some(from), Some(to)] => match move_item(session, from, item, to).await {
+            [Err(Error::NoSuchFolder), _] => (INVALID_SOURCE, None),
+            [Err(error), _] | [_, Err(error)] => (status_of(error.clone())?, None),
+            [Ok(from), Ok(to)] if from.id() == to.id() => (SAME_FOLDER, None),
+            [Ok(from), Ok(to)] => match move_item(session, from, item, to).await {
                 Ok(number) => {
                     moved.entry(to.id()).or_default().push(number);
                     (MOVED, Some(move_items::DstMsgId.text(format!("{}:{number}", to.id()))))

@@ -65,18 +65,18 @@ pub(crate) fn render_flags(_session: &Session, item: &Item) -> Vec<Element> {
 }
 
 /// Executes a Sync `Change` command: flags, or the content and `Send` of a draft. A changed draft is
-/// a new message, which Sync then reports as a Delete and an Add.
+/// a new message, whose UID is returned. Sync then reports a Delete and an Add.
 pub(crate) async fn change(
     session: &Session,
     folder: &MailFolder,
     uid: Uid,
     command: &Element,
     operation: u128,
-) -> Result<()> {
+) -> Result<Option<Uid>> {
     folder.check_writable()?;
     match draft::is_edit(session.version(), command) {
         true => draft::change(session, folder, uid, command, operation).await,
-        false => flags::change(session, folder, uid, command, operation).await,
+        false => flags::change(session, folder, uid, command, operation).await.map(|()| None),
     }
 }
 

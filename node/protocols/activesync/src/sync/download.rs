@@ -20,6 +20,8 @@ use crate::{
 
 /// A response ends after the item with which it reaches this size.
 const MAX_RESPONSE_BYTES: usize = 2 << 20;
+/// Items that a client asks for are refused beyond this size of a response.
+const MAX_REQUESTED_BYTES: usize = 64 << 20;
 /// The number of steps whose items are read together.
 const BATCH: usize = 32;
 /// A batch of messages ends at this stored size, which bounds the memory of a request.
@@ -29,11 +31,13 @@ const MAX_BATCH_BYTES: u64 = 4 << 20;
 pub(super) struct Budget {
     commands: usize,
     bytes: usize,
+    /// The bytes for fetched items and corrections, which cannot be left for a later response.
+    pub(super) requested_bytes: usize,
 }
 
 impl Budget {
     pub(super) fn new(commands: usize) -> Self {
-        Self { commands, bytes: MAX_RESPONSE_BYTES }
+        Self { commands, bytes: MAX_RESPONSE_BYTES, requested_bytes: MAX_REQUESTED_BYTES }
     }
 }
 

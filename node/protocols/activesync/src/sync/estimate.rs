@@ -44,9 +44,9 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
 async fn count(
     session: &Session,
     request: &Element,
-    collection: Option<Collection>,
+    collection: Result<Collection>,
 ) -> Result<usize> {
-    let collection = collection.ok_or(Error::NoSuchFolder)?;
+    let collection = collection?;
     let key = request
         .text_of(air_sync::SyncKey)
         .filter(|key| *key != "0")

@@ -19,6 +19,10 @@ use crate::{
     state::CollectionState,
 };
 
+/// Beyond this many deletions, the device starts again if the folder has fewer messages. The store
+/// keeps no more tombstones either, and then reports every UID that was ever removed.
+const MAX_DELETIONS: u64 = 20_000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct MailPosition {
     pub(super) modseq: ModSeq,
@@ -150,7 +154,7 @@ impl Planner<'_> {
                 Round::Changes { modseq, after } => (modseq, after),
                 _ => (modseq, 0),
             };
-            for (uid, action) in self.relevant_changes(&changed, &vanished, after) {
+            for (uid, action) in self.relevant_changes(&changed, &vanished, after)? {
                 self.at.round = Round::Changes { modseq, after: uid };
                 self.push(action, uid);
             }
@@ -169,7 +173,7 @@ impl Planner<'_> {
         changed: &[Item],
         vanished: &UidSet,
         after: Uid,
-    ) -> Vec<(Uid, Action)> {
+    ) -> Result<Vec<(Uid, Action)>> {
         let sent = between(1, after.saturating_add(1));
         let held =
             between(self.at.low, self.at.top).0.into_iter().chain(self.own.0.iter().copied());
@@ -180,11 +184,14 @@ impl Planner<'_> {
         };
         let changed = changed.iter().filter(is_held).map(|item| (item.uid, Action::Change));
         let deleted = vanished.minus(&vanished.minus(&held));
+        if deleted.count() > MAX_DELETIONS.max(self.folder.folder.exists.into()) {
+            return Err(Error::Status(super::INVALID_KEY));
+        }
         let deleted = deleted.iter().map(|uid| (uid, Action::Delete));
         let mut all: Vec<_> = changed.take(self.room()).chain(deleted.take(self.room())).collect();
         all.sort_unstable_by_key(|(uid, _)| *uid);
         all.truncate(self.room());
-        all
+        Ok(all)
     }
 
     async fn new_messages(&mut self) -> Result<()> {

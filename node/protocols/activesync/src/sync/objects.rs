@@ -131,8 +131,8 @@ pub(super) async fn plan(
     let (mut changed, new): (Vec<_>, Vec<_>) =
         wanted.into_iter().partition(|row| target.known.contains(&row.id.0));
     // A change that was made after the folder was read belongs to the next plan.
-    let author = Some(target.author(session));
-    changed.retain(|row| !at.covers(row) && row.modseq <= modseq && row.changed_by != author);
+    let is_own = target.made_earlier(session);
+    changed.retain(|row| !at.covers(row) && row.modseq <= modseq && !is_own(row));
     changed.sort_unstable_by_key(|row| (row.modseq, row.id));
     for row in changed {
         push(

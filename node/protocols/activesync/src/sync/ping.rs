@@ -79,13 +79,13 @@ pub(crate) async fn handle(session: &Session, request: Option<&Element>) -> Resu
     let mut waiter = Waiter::new(session, &Box::pin(session.collections(&ids)).await?, heartbeat);
     let mut folder_changes = None;
     let changed = loop {
-        let count = Some(waiter.folder_changes());
+        let (is_first, count) = (folder_changes.is_none(), Some(waiter.folder_changes()));
         if std::mem::replace(&mut folder_changes, count) != count
             && Box::pin(folder_sync::has_changed(session)).await
         {
             return Err(HIERARCHY_CHANGED);
         }
-        let pending = Box::pin(pending_collections(session, &ids)).await?;
+        let pending = Box::pin(pending_collections(session, &ids, is_first)).await?;
         // Changes that are not reported at once are reported when the interval ends.
         if is_worth_reporting(session, &pending) || waiter.wait().await? == Wake::Finished {
             break pending;
@@ -100,6 +100,10 @@ pub(crate) async fn handle(session: &Session, request: Option<&Element>) -> Resu
 async fn collection_ids(session: &Session, listed: Option<&Element>) -> Result<Vec<String>> {
     let state = State::new(session, PING);
     let Some(listed) = listed else {
+        // Without a quorum, the stored list may not be the last one.
+        if !session.server.directory.has_quorum() {
+            return Err(INCOMPLETE_REQUEST);
+        }
         return state.get::<PingState>().map(|state| state.collections).ok_or(INCOMPLETE_REQUEST);
     };
     let id = |folder: &Element| {
@@ -110,24 +114,35 @@ async fn collection_ids(session: &Session, listed: Option<&Element>) -> Result<V
     collections.sort_unstable();
     collections.dedup();
     let listed = PingState { collections };
-    state.put(&listed).await?;
+    if session.server.directory.has_quorum() {
+        state.put(&listed).await?;
+    }
     Ok(listed.collections)
 }
 
-/// Returns the ids and modseqs of the collections for which Sync would send something.
-async fn pending_collections(session: &Session, ids: &[&str]) -> Result<Vec<(String, ModSeq)>> {
+/// Returns the ids and modseqs of the collections for which Sync would send something. The other
+/// nodes are asked only at the start, so that a node that hangs does not delay new mail.
+async fn pending_collections(
+    session: &Session,
+    ids: &[&str],
+    asks_peers: bool,
+) -> Result<Vec<(String, ModSeq)>> {
     let mut synced = Vec::new();
     for (id, collection) in ids.iter().zip(session.collections(ids).await?) {
         // iPhones also list collections that they have never synchronised, and loop if those are
         // reported.
         if State::new(session, id).get::<CollectionState>().is_some() && !session.is_quarantined {
-            synced.push(collection.ok_or(HIERARCHY_CHANGED)?);
+            match collection {
+                Err(Error::NoSuchFolder) => return Err(HIERARCHY_CHANGED),
+                // A shared mailbox that is down must not stop push for the others.
+                collection => synced.extend(collection.ok()),
+            }
         }
     }
     synced.retain(|collection| collection.state().is_some());
     let (devices, device) = (&session.server.devices, session.device_key());
     let mut pending = without_current(session, synced, devices.local_sync_keys(device)).await?;
-    if !pending.is_empty() {
+    if asks_peers && !pending.is_empty() {
         pending = without_current(session, pending, devices.peer_sync_keys(device).await).await?;
     }
     Ok(pending.iter().filter_map(|one| Some((one.id().to_owned(), one.state()?.2))).collect())
@@ -148,7 +163,15 @@ async fn without_current(
                 continue;
             };
             match target.plan(session, 0).await {
-                Ok(plan) if plan.end.is_some() => continue 'collections,
+                Ok(plan) if plan.end.is_some() => {
+                    session.server.devices.note_sync_key(
+                        session.device_key(),
+                        collection.id(),
+                        &key,
+                    );
+                    continue 'collections;
+                }
+                Err(Error::Status(super::INVALID_KEY)) => {}
                 Err(Error::NoSuchFolder) => return Err(HIERARCHY_CHANGED),
                 plan => drop(plan?),
             }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_store::DeviceId;
+use posthouse_store::{DeviceId, ObjectRow};
 
 use super::{
     key::{Position, SyncKey},
@@ -69,6 +69,9 @@ pub(super) struct Target {
     pub(super) known: BTreeSet<u64>,
     /// The snapshot from which `known` was loaded.
     base: Digest,
+    /// The state as it was loaded. An unchanged state is not written back, because another request
+    /// may have changed it in the meantime.
+    loaded: CollectionState,
 }
 
 impl Target {
@@ -81,7 +84,8 @@ impl Target {
     ) -> Result<Option<Self>> {
         let Some(key) = SyncKey::decode(key, &collection) else { return Ok(None) };
         let stored = State::new(session, collection.id());
-        let Some(mut state) = stored.collection().await? else { return Ok(None) };
+        let Some(loaded) = stored.collection().await? else { return Ok(None) };
+        let mut state = loaded.clone();
         state.options = options.unwrap_or(state.options);
         let base = if let Position::Objects(position) = key.position {
             position.known
@@ -93,13 +97,19 @@ impl Target {
             *id = id.saturating_add(gap);
             Some(*id)
         });
-        Ok(Some(Self { collection, key, state, known: known.collect(), base }))
+        Ok(Some(Self { collection, key, state, known: known.collect(), base, loaded }))
     }
 
     /// Stores what has changed, and returns the next key.
     pub(super) async fn save(mut self, session: &Session) -> Result<SyncKey> {
         let stored = State::new(session, self.collection.id());
-        stored.put(&self.state).await?;
+        // Clients that vary their options also send them each time, so these need not stop mail in
+        // a site that is cut off.
+        if self.state != self.loaded
+            && (session.server.directory.has_quorum() || !self.state.own_items.is_empty())
+        {
+            stored.put(&self.state).await?;
+        }
         if let Position::Objects(position) = &mut self.key.position {
             // The gaps between ids take one or two bytes each.
             let previous = std::iter::once(&0).chain(&self.known);
@@ -124,9 +134,20 @@ impl Target {
         }
     }
 
-    /// Returns the id under which the store records this device's changes.
+    /// Returns the id under which the store records the changes of the request with this key.
     pub(super) fn author(&self, session: &Session) -> DeviceId {
-        DeviceId(session.operation_id(&[b"author", &self.key.epoch]) as u64 >> 1)
+        DeviceId(self.first_author(session) + u64::from(self.key.serial))
+    }
+
+    fn first_author(&self, session: &Session) -> u64 {
+        session.operation_id(&[b"author", &self.key.epoch]) as u64 >> 2
+    }
+
+    /// Returns a test for whether the device has an object's last change because it made it in a
+    /// request before this key. A copy of the device that still has an older key has not.
+    pub(super) fn made_earlier(&self, session: &Session) -> impl Fn(&ObjectRow) -> bool + use<> {
+        let authors = self.first_author(session)..self.author(session).0;
+        move |row| row.changed_by.is_some_and(|device| authors.contains(&device.0))
     }
 
     /// Plans at most `limit` steps.

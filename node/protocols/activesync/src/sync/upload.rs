@@ -1,25 +1,27 @@
 //! Executes the commands of a Sync request. A request that is repeated with the same key has no
 //! further effect.
 
+mod mail;
 mod objects;
 
 use std::collections::HashMap;
 
-use posthouse_store::{Item, ModSeq, Uid, UidSet};
+use posthouse_store::ModSeq;
 
 use super::{
-    download::command,
+    download::{Budget, command},
     key::Position,
     plan::{Action, Target},
 };
 use crate::{
-    collection::{Collection, MailFolder},
+    collection::Collection,
     error::{Error, Result, status::SUCCESS},
     items,
+    options::Options,
     session::Session,
     wbxml::{
-        Element,
-        tags::{air_sync, base, email},
+        self, Element,
+        tags::{air_sync, base},
     },
 };
 
@@ -27,8 +29,6 @@ const CONVERSION_ERROR: u16 = 6;
 const CONFLICT: u16 = 7;
 const NOT_FOUND: u16 = 8;
 const OVER_QUOTA: u16 = 9;
-/// A Fetch returns a whole item, so further ones are refused beyond this size of the responses.
-const MAX_FETCH_BYTES: usize = 64 << 20;
 
 /// The outcome of a collection's commands.
 #[derive(Default)]
@@ -41,6 +41,8 @@ pub(super) struct Upload {
     pub(super) expected: HashMap<u64, Option<Vec<Element>>>,
     /// The modseq up to which the device has the flags of messages.
     synced_modseq: ModSeq,
+    /// The bytes that remain for fetched items and corrections.
+    remaining_bytes: usize,
 }
 
 /// The status of a command that has failed. Errors that concern the whole request are passed on.
@@ -58,6 +60,16 @@ fn server_id(command: &Element) -> &str {
     command.text_of(air_sync::ServerId).unwrap_or_default()
 }
 
+/// Returns what stays the same when a device repeats a command. For an Add that is its client id,
+/// except with Android, which numbers new contacts by the time of each attempt.
+fn identity(command: &Element) -> Vec<u8> {
+    match (command.text_of(air_sync::ClientId), command.child(air_sync::ApplicationData)) {
+        (Some(client_id), Some(data)) if client_id.starts_with("new_") => wbxml::encode(data),
+        (Some(client_id), _) => client_id.as_bytes().to_vec(),
+        (None, _) => wbxml::encode(command),
+    }
+}
+
 /// The id of a new item, and the `ApplicationData` that the server has filled in.
 struct Added {
     server_id: String,
@@ -69,8 +81,10 @@ impl Upload {
         session: &Session,
         target: &mut Target,
         request: &Element,
+        budget: &mut Budget,
     ) -> Result<Self> {
-        let (mut upload, commands) = (Self::default(), super::commands(request));
+        let mut upload = Self { remaining_bytes: budget.requested_bytes, ..Self::default() };
+        let commands = super::commands(request);
         if commands.is_empty() {
             return Ok(upload);
         }
@@ -80,14 +94,13 @@ impl Upload {
             Position::Empty => {}
         }
         let (collection, key) = (target.collection.clone(), target.key.encode());
+        let mut occurrences = HashMap::new();
         for one in commands {
-            // A client id identifies an Add. A Change is identified by its content, because a device
-            // may edit an item again before it repeats a request.
-            let identity = match one.text_of(air_sync::ClientId) {
-                Some(client_id) => client_id.as_bytes().to_vec(),
-                None => crate::wbxml::encode(one),
-            };
-            let operation = session.operation_id(&[key.as_bytes(), &identity]);
+            let identity = identity(one);
+            let ordinal: &mut u32 = occurrences.entry(identity.clone()).or_default();
+            *ordinal += 1;
+            let operation =
+                session.operation_id(&[key.as_bytes(), &identity, &ordinal.to_be_bytes()]);
             match one.tag {
                 air_sync::Add => upload.add(session, target, one, operation).await?,
                 air_sync::Fetch => upload.fetch(session, target, one).await?,
@@ -100,6 +113,7 @@ impl Upload {
         if let Collection::Mail(folder) = &collection {
             upload.delete_messages(session, target, folder, request).await?;
         }
+        budget.requested_bytes = upload.remaining_bytes;
         target.key.serial = target.key.serial.wrapping_add(1);
         target.collection = session.collection(collection.id()).await?;
         Ok(upload)
@@ -117,9 +131,17 @@ impl Upload {
             add.text_of(air_sync::Class).filter(|class| *class != target.collection.class().name());
         let result = match &target.collection.clone() {
             _ if client_id.is_empty() || class.is_some() => Err(Error::Malformed),
-            Collection::Mail(folder) => add_draft(session, target, folder, add, operation).await,
+            Collection::Mail(folder) => {
+                mail::add_draft(session, target, folder, add, operation).await
+            }
+            // A conflict may come from an earlier attempt that was still running.
             Collection::Objects(folder) => {
-                objects::add(session, target, folder, add, operation).await
+                match objects::add(session, target, folder, add, operation).await {
+                    Err(Error::Conflict) => {
+                        objects::add(session, target, folder, add, operation).await
+                    }
+                    result => result,
+                }
             }
             Collection::Empty(_) => Err(Error::Denied),
         };
@@ -138,17 +160,28 @@ impl Upload {
         let mut options = target.state.options.clone();
         options.bodies.iter_mut().for_each(|preference| preference.truncation = None);
         options.mime_truncation = None;
-        let result = match self.responses.iter().map(Element::size).sum::<usize>() {
-            ..MAX_FETCH_BYTES => {
-                items::render(session, &target.collection, server_id(fetch), &options).await
-            }
-            _ => Err(Error::conversion("the response is too large")),
-        };
-        match result {
+        match self.render(session, target, server_id(fetch), &options).await {
             Ok(data) => self.respond(fetch, SUCCESS, Some(air_sync::ApplicationData.of(data))),
             Err(error) => self.respond(fetch, status_of(error)?, None),
         }
         Ok(())
+    }
+
+    /// Renders a whole item, unless the response has reached its limit.
+    async fn render(
+        &mut self,
+        session: &Session,
+        target: &Target,
+        id: &str,
+        options: &Options,
+    ) -> Result<Vec<Element>> {
+        if self.remaining_bytes == 0 {
+            return Err(Error::conversion("the response is too large"));
+        }
+        let data = items::render(session, &target.collection, id, options).await?;
+        self.remaining_bytes =
+            self.remaining_bytes.saturating_sub(data.iter().map(Element::size).sum());
+        Ok(data)
     }
 
     /// Executes a Change or a Delete, which gets a response only if it fails.
@@ -161,8 +194,15 @@ impl Upload {
     ) -> Result<()> {
         let result = match &target.collection.clone() {
             Collection::Mail(_) if one.tag == air_sync::Delete => Ok(()),
-            Collection::Mail(folder) => self.change_message(session, folder, one, operation).await,
-            Collection::Objects(folder) => objects::modify(session, target, folder, one).await,
+            Collection::Mail(folder) => {
+                self.change_message(session, target, folder, one, operation).await
+            }
+            Collection::Objects(folder) => {
+                match objects::modify(session, target, folder, one).await {
+                    Err(Error::Conflict) => objects::modify(session, target, folder, one).await,
+                    result => result,
+                }
+            }
             Collection::Empty(_) => Err(Error::NoSuchItem),
         };
         let Err(error) = result else { return Ok(()) };
@@ -202,7 +242,7 @@ impl Upload {
                 }
                 .await
             }
-            collection => items::render(session, collection, id, &target.state.options).await,
+            _ => self.render(session, target, id, &target.state.options).await,
         };
         match data {
             Ok(data) => self.corrections.push(command(action, id.to_owned(), Some(data))),
@@ -210,75 +250,4 @@ impl Upload {
         }
         Ok(())
     }
-
-    async fn change_message(
-        &mut self,
-        session: &Session,
-        folder: &MailFolder,
-        change: &Element,
-        operation: u128,
-    ) -> Result<()> {
-        // A draft that an earlier attempt has replaced or sent is gone, which is no failure.
-        let uid = folder.uid(server_id(change))?;
-        let before = folder.items(session, UidSet::from_uids([uid])).await?.pop();
-        items::mail::change(session, folder, uid, change, operation).await?;
-        if let Some(before) = before {
-            self.expect_flags(session, &before, change);
-        }
-        Ok(())
-    }
-
-    /// Notes the flags that the device now has, if it was up to date and has only marked the message
-    /// as read or unread.
-    fn expect_flags(&mut self, session: &Session, before: &Item, change: &Element) {
-        let Some([read]) = change.child(air_sync::ApplicationData).map(Element::children) else {
-            return;
-        };
-        if read.tag == email::Read && before.modseq <= self.synced_modseq {
-            let flags = items::mail::render_flags(session, before).into_iter();
-            let flags = flags.map(|one| if one.tag == email::Read { read.clone() } else { one });
-            self.expected.insert(before.uid.into(), Some(flags.collect()));
-        }
-    }
-
-    /// Executes all Delete commands of a mail folder together.
-    async fn delete_messages(
-        &mut self,
-        session: &Session,
-        target: &Target,
-        folder: &MailFolder,
-        request: &Element,
-    ) -> Result<()> {
-        let deletes: Vec<_> =
-            super::commands(request).iter().filter(|one| one.tag == air_sync::Delete).collect();
-        let uids: Vec<Uid> =
-            deletes.iter().filter_map(|one| folder.uid(server_id(one)).ok()).collect();
-        if uids.is_empty() {
-            return Ok(());
-        }
-        let as_moves = request.flag_of(air_sync::DeletesAsMoves).unwrap_or(true);
-        let Err(error) = items::mail::delete(session, folder, &uids, as_moves).await else {
-            self.expected.extend(uids.into_iter().map(|uid| (uid.into(), None)));
-            return Ok(());
-        };
-        let status = status_of(error)?;
-        for delete in deletes {
-            self.respond(delete, status, None);
-            self.correct(session, target, Action::Add, server_id(delete)).await?;
-        }
-        Ok(())
-    }
-}
-
-async fn add_draft(
-    session: &Session,
-    target: &mut Target,
-    folder: &MailFolder,
-    add: &Element,
-    operation: u128,
-) -> Result<Added> {
-    folder.check_writable()?;
-    let draft = items::mail::add(session, folder, add, operation).await?;
-    target.state.add_own_item(draft.uid.into());
-    Ok(Added { server_id: folder.server_id(draft.uid), data: draft.data })
 }

@@ -9,7 +9,7 @@ use posthouse_mailbox::{MailboxView, ancestors};
 use posthouse_store::{FolderUse, MailboxId, ObjectChange, PUBLIC_FOLDERS, Property, Request};
 
 use crate::{
-    collection::{Class, MailFolder, OUTBOX, OWNER_PREFIX, ObjectFolder, owner_tag},
+    collection::{Class, MailFolder, OUTBOX, ObjectFolder, owner_folder_id},
     error::{Error, Result},
     session::Session,
     wbxml::{Element, tags::folders},
@@ -108,9 +108,14 @@ pub(crate) async fn current(session: &Session) -> Result<Hierarchy> {
     entries.extend(own_object_entries(session, session.own_object_folders().await?));
     let shared = MailboxView::all_shared(&session.server.directory, session.account().id);
     let mut unavailable = Vec::new();
-    for (view, result) in
-        shared.iter().zip(join_all(shared.iter().map(|view| shared_entries(session, view))).await)
-    {
+    for (view, result) in shared.iter().zip(
+        join_all(
+            shared
+                .iter()
+                .map(|view| session.in_shared_mailbox(view, shared_entries(session, view))),
+        )
+        .await,
+    ) {
         match result {
             Ok(shared) => entries.extend(shared),
             Err(_) => unavailable.push(view.owner.id),
@@ -151,6 +156,21 @@ pub(super) async fn with_default_folders(session: &Session) -> Result<Hierarchy>
     if has_created { current(session).await } else { Ok(hierarchy) }
 }
 
+/// Returns the special use of a folder. If no folder has a use that clients expect, the folder with
+/// its usual name stands in, because no other folder can be created under that name.
+fn use_of(one: &MailFolder, all: &[MailFolder]) -> FolderUse {
+    let is_vacant = |purpose: FolderUse| {
+        purpose.is_mail() && all.iter().all(|other| other.folder.purpose != purpose)
+    };
+    match DEFAULT_FOLDERS
+        .iter()
+        .find(|(purpose, name)| one.folder.name == *name && is_vacant(*purpose))
+    {
+        Some((purpose, _)) if one.folder.purpose == FolderUse::None => *purpose,
+        _ => one.folder.purpose,
+    }
+}
+
 /// Returns the entries of a mailbox's folders. A folder whose parent is not listed appears below its
 /// nearest listed ancestor, or else below `root`.
 fn mail_entries(folders: &[MailFolder], root: &str) -> Vec<Entry> {
@@ -159,7 +179,7 @@ fn mail_entries(folders: &[MailFolder], root: &str) -> Vec<Entry> {
     let mut sorted: Vec<_> = folders.iter().collect();
     sorted.sort_by_key(|one| &one.folder.name);
     let entry = |one: &MailFolder| {
-        let (path, purpose) = (&one.folder.name, one.folder.purpose);
+        let (path, purpose) = (&one.folder.name, use_of(one, folders));
         let parent = ancestors(path).find_map(|ancestor| Some((ancestor, *ids.get(ancestor)?)));
         let hidden_root = if one.view.owner.is_public() { PUBLIC_FOLDERS } else { "" };
         let (prefix, parent) = parent.unwrap_or((hidden_root, root));
@@ -222,7 +242,7 @@ async fn shared_entries(session: &Session, view: &MailboxView) -> Result<Vec<Ent
     } else {
         view.owner.display_name_or_login()
     };
-    let root = format!("{OWNER_PREFIX}{}", owner_tag(view.owner.id));
+    let root = owner_folder_id(view.owner.id);
     let mut mail = session.mail_folders(view).await?;
     mail.retain(|one| view.is_subscribed(&one.folder));
     let mut entries = mail_entries(&mail, &root);

@@ -105,14 +105,15 @@ pub(crate) async fn add(
     Ok(AddedDraft { uid, data: data.await? })
 }
 
-/// Replaces a draft with its changed version, or sends it.
+/// Replaces a draft with its changed version and returns the new UID, or sends it.
 pub(super) async fn change(
     session: &Session,
     folder: &MailFolder,
     uid: Uid,
     command: &Element,
     operation: u128,
-) -> Result<()> {
+) -> Result<Option<Uid>> {
+    let mut replacement = None;
     match folder.item(session, uid).await {
         Ok(item) if is_draft(folder, &item) => {
             let edit = DraftEdit::parse(command, &folder.server_id(uid))?;
@@ -121,7 +122,8 @@ pub(super) async fn change(
             if is_send(command) {
                 send(session, draft, operation).await?;
             } else {
-                store(session, folder, draft, flags::apply(command, item.flags), operation).await?;
+                let flags = flags::apply(command, item.flags);
+                replacement = Some(store(session, folder, draft, flags, operation).await?);
             }
         }
         Ok(_) => return Err(Error::conversion("only the content of a draft can be changed")),
@@ -132,7 +134,7 @@ pub(super) async fn change(
     let id = step_id(session, operation, "remove");
     match session.request_once(id, removal(folder, &[uid])).await? {
         Response::Expunged { uids, .. } if uids.is_empty() => Err(Error::NoSuchItem),
-        _ => Ok(()),
+        _ => Ok(replacement),
     }
 }
 

@@ -82,8 +82,9 @@ pub(super) async fn modify(
     let object = folder.object(session, id).await?;
     folder.check_writable()?;
     folder.view.check_modifiable(&object)?;
-    let is_in_sync =
-        position.covers(&object.row) || object.row.changed_by == Some(target.author(session));
+    let is_in_sync = position.covers(&object.row)
+        || target.made_earlier(session)(&object.row)
+        || object.row.changed_by == Some(target.author(session));
     if !is_in_sync && !target.state.options.client_wins {
         return Err(Error::Conflict);
     }

@@ -1,0 +1,138 @@
+//! Executes the commands that a device sends for a mail folder.
+
+use posthouse_store::{Item, Uid, UidSet};
+
+use super::{Added, Upload, server_id, status_of};
+use crate::{
+    collection::MailFolder,
+    error::Result,
+    items,
+    session::Session,
+    state::DraftVersion,
+    sync::{
+        commands,
+        plan::{Action, Target},
+    },
+    wbxml::{
+        self, Element,
+        tags::{air_sync, email},
+    },
+};
+
+/// Only the responses to the latest requests can have been lost.
+const MAX_DRAFT_VERSIONS: usize = 32;
+
+fn name_of(session: &Session, server_id: &str) -> u64 {
+    session.operation_id(&[server_id.as_bytes()]) as u64
+}
+
+/// Returns the version that the device has last written under a name.
+fn last_version(target: &Target, name: u64) -> Option<DraftVersion> {
+    target.state.drafts.iter().rfind(|version| version.name == name).copied()
+}
+
+fn note_version(target: &mut Target, version: DraftVersion) {
+    let drafts = &mut target.state.drafts;
+    drafts.retain(|other| other.name != version.name);
+    drafts.drain(..drafts.len().saturating_sub(MAX_DRAFT_VERSIONS - 1));
+    drafts.push(version);
+}
+
+/// Returns the UID of the message that a command means.
+fn current_uid(
+    session: &Session,
+    target: &Target,
+    folder: &MailFolder,
+    command: &Element,
+) -> Result<Uid> {
+    let version = last_version(target, name_of(session, server_id(command)));
+    version.map_or_else(|| folder.uid(server_id(command)), |version| Ok(version.uid))
+}
+
+/// Adds a draft. If the user has edited it since an earlier attempt, that version is replaced.
+pub(super) async fn add_draft(
+    session: &Session,
+    target: &mut Target,
+    folder: &MailFolder,
+    add: &Element,
+    name: u128,
+) -> Result<Added> {
+    folder.check_writable()?;
+    let operation = session.operation_id(&[&name.to_be_bytes(), &wbxml::encode(add)]);
+    let draft = items::mail::add(session, folder, add, operation).await?;
+    if let Some(earlier) = last_version(target, name as u64).filter(|one| one.uid != draft.uid) {
+        items::mail::delete(session, folder, &[earlier.uid], false).await?;
+    }
+    note_version(
+        target,
+        DraftVersion { name: name as u64, command: operation as u64, uid: draft.uid },
+    );
+    target.state.add_own_item(draft.uid.into());
+    Ok(Added { server_id: folder.server_id(draft.uid), data: draft.data })
+}
+
+impl Upload {
+    pub(super) async fn change_message(
+        &mut self,
+        session: &Session,
+        target: &mut Target,
+        folder: &MailFolder,
+        change: &Element,
+        operation: u128,
+    ) -> Result<()> {
+        let (name, command) = (name_of(session, server_id(change)), operation as u64);
+        if last_version(target, name).is_some_and(|version| version.command == command) {
+            return Ok(());
+        }
+        // A draft that an earlier attempt has sent is gone, which is no failure.
+        let uid = current_uid(session, target, folder, change)?;
+        let before = folder.items(session, UidSet::from_uids([uid])).await?.pop();
+        match items::mail::change(session, folder, uid, change, operation).await? {
+            Some(uid) => note_version(target, DraftVersion { name, command, uid }),
+            None => before.iter().for_each(|before| self.expect_flags(session, before, change)),
+        }
+        Ok(())
+    }
+
+    /// Notes the flags that the device now has, if it was up to date and has only marked the message
+    /// as read or unread.
+    fn expect_flags(&mut self, session: &Session, before: &Item, change: &Element) {
+        let Some([read]) = change.child(air_sync::ApplicationData).map(Element::children) else {
+            return;
+        };
+        if read.tag == email::Read && before.modseq <= self.synced_modseq {
+            let flags = items::mail::render_flags(session, before).into_iter();
+            let flags = flags.map(|one| if one.tag == email::Read { read.clone() } else { one });
+            self.expected.insert(before.uid.into(), Some(flags.collect()));
+        }
+    }
+
+    /// Executes all Delete commands of a mail folder together.
+    pub(super) async fn delete_messages(
+        &mut self,
+        session: &Session,
+        target: &Target,
+        folder: &MailFolder,
+        request: &Element,
+    ) -> Result<()> {
+        let deletes = commands(request).iter().filter(|one| one.tag == air_sync::Delete);
+        let uid = |one| current_uid(session, target, folder, one).ok();
+        let uids: Vec<Uid> = deletes.clone().filter_map(uid).collect();
+        if uids.is_empty() {
+            return Ok(());
+        }
+        let as_moves = request.flag_of(air_sync::DeletesAsMoves).unwrap_or(true);
+        let deletes: Vec<_> = deletes.collect();
+        let Err(error) = items::mail::delete(session, folder, &uids, as_moves).await else {
+            let named = deletes.iter().filter_map(|one| folder.uid(server_id(one)).ok());
+            self.expected.extend(named.map(|uid| (uid.into(), None)));
+            return Ok(());
+        };
+        let status = status_of(error)?;
+        for delete in deletes {
+            self.respond(delete, status, None);
+            self.correct(session, target, Action::Add, server_id(delete)).await?;
+        }
+        Ok(())
+    }
+}
