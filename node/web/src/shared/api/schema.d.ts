@@ -1018,6 +1018,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/devices": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the ActiveSync devices of all users.
+         * @description Domain administrators see only those of their domain's users.
+         */
+        get: operations["list_devices"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/directories": {
         parameters: {
             query?: never;
@@ -2340,6 +2360,83 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/outlook/free-busy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the Internet free/busy URL for Outlook. The URL contains a secret. */
+        get: operations["get_free_busy_url"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/outlook/free-busy/secret": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Replaces the secret in the Internet free/busy URL. The previous URLs of all domains stop working
+         *     immediately.
+         */
+        post: operations["regenerate_free_busy_secret"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/outlook/profile-file": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns an Outlook profile file for all users of a domain, with an IMAP account and the LDAP
+         *     address book. The address of each user is `%USERNAME%@domain`.
+         */
+        get: operations["outlook_profile_file"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/outlook/registry-file": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a registry file for Group Policy. It makes classic Outlook import the profile file at its
+         *     first start, and sets the Internet free/busy URL if publishing is on.
+         */
+        get: operations["outlook_registry_file"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/pickups": {
         parameters: {
             query?: never;
@@ -3182,6 +3279,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/apple-profile/activesync": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a configuration profile for iPhone and iPad that sets up the caller's mailbox as an
+         *     Exchange ActiveSync account. It contains no password, and replaces the profile with IMAP if that
+         *     is installed. The status is 404 while ActiveSync is disabled.
+         */
+        get: operations["apple_activesync_profile"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/bin": {
         parameters: {
             query?: never;
@@ -3357,6 +3475,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/client-setup": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the URLs that the caller enters in a phone or in Outlook. */
+        get: operations["client_setup"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/credentials": {
         parameters: {
             query?: never;
@@ -3449,6 +3584,58 @@ export interface paths {
          * @deprecated
          */
         delete: operations["dismiss_own_deputy"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/devices": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the caller's ActiveSync access and devices. */
+        get: operations["list_own_devices"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/devices/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Removes one of the caller's devices, unless it is blocked, quarantined or wiped by someone else. */
+        delete: operations["remove_own_device"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/devices/{id}/wipe": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Requests an account-only wipe of one of the caller's devices. */
+        post: operations["wipe_own_device"];
+        /** Cancels a wipe that the caller has requested. */
+        delete: operations["cancel_own_device_wipe"];
         options?: never;
         head?: never;
         patch?: never;
@@ -3617,6 +3804,23 @@ export interface paths {
         put: operations["finish_oidc_sign_in"];
         /** Starts a sign-in at the identity provider. */
         post: operations["begin_oidc_sign_in"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/outlook-profile": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns an Outlook profile file with the caller's name and address. It contains no password. */
+        get: operations["own_outlook_profile_file"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -4753,6 +4957,64 @@ export interface paths {
         patch: operations["change_user"];
         trace?: never;
     };
+    "/users/{id}/activesync": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Turns ActiveSync on or off for a user. The devices still receive wipe requests. */
+        put: operations["set_user_activesync"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/activesync/trace": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the ActiveSync protocol trace of a user from all nodes as a text file, oldest first.
+         * @description The trace contains neither the content of items nor credentials.
+         */
+        get: operations["download_device_trace"];
+        /** Starts or stops the ActiveSync protocol trace of a user on all nodes. */
+        put: operations["set_device_trace"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/activesync/wipe": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Requests an account-only wipe of all devices of a user.
+         * @description A device that does not support it is refused instead. Existing wipe requests are kept.
+         */
+        post: operations["wipe_user_devices"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/app-passwords": {
         parameters: {
             query?: never;
@@ -5075,6 +5337,75 @@ export interface paths {
          * @deprecated
          */
         delete: operations["dismiss_user_deputy"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/devices": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a user's ActiveSync access and devices. */
+        get: operations["list_user_devices"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/devices/{device}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Removes a device with its sync state. If it connects again, it counts as a new device. */
+        delete: operations["remove_device"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/devices/{device}/access": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Allows, quarantines or blocks a device. */
+        put: operations["set_device_access"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/devices/{device}/wipe": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Requests a remote wipe, which the device performs when it next connects. */
+        post: operations["wipe_device"];
+        /** Cancels a wipe that the device has not acknowledged. */
+        delete: operations["cancel_device_wipe"];
         options?: never;
         head?: never;
         patch?: never;
@@ -5678,6 +6009,11 @@ export interface components {
         } | {
             /** @enum {string} */
             do: "delete";
+        };
+        /** @description The ActiveSync access of one user. */
+        ActiveSyncAccessInput: {
+            /** @description Whether the user's devices may synchronise. */
+            enabled: boolean;
         };
         /** @description A directory administrator's credentials. The password is used once and is not stored. */
         AdministratorInput: {
@@ -6815,6 +7151,13 @@ export interface components {
             /** @description The total number of registered certificates. */
             total: number;
         };
+        /** @description The URLs that a user enters in a client. */
+        ClientSetupView: {
+            /** @description The URL of Exchange ActiveSync; null while ActiveSync is disabled. */
+            activesync_url?: string | null;
+            /** @description The Internet free/busy URL for Outlook; null while publishing is off. */
+            free_busy_url?: string | null;
+        };
         /** @description The connectivity from one node to another, as measured by the first. */
         ClusterLink: {
             /**
@@ -7419,6 +7762,76 @@ export interface components {
             /** @description Address, name or id of a user or a group. */
             who: string;
         };
+        /** @description The access state of one device. */
+        DeviceAccessInput: {
+            /** @description The new state. */
+            access: components["schemas"]["DeviceAccessState"];
+        };
+        /**
+         * @description Whether a device may synchronise. A quarantined device sees its folders but no items.
+         * @enum {string}
+         */
+        DeviceAccessState: "allowed" | "quarantined" | "blocked";
+        /**
+         * @description How far a device enforces the current policy, according to its own report.
+         * @enum {string}
+         */
+        DevicePolicyState: "not_required" | "applied" | "partial" | "not_applied";
+        /**
+         * @description Who acts on a device: an administrator, the device's user, or the setting
+         *     `activesync.wipe_leavers`.
+         * @enum {string}
+         */
+        DeviceRequester: "administrator" | "owner" | "offboarding";
+        /** @description The duration of a protocol trace. */
+        DeviceTraceInput: {
+            /**
+             * Format: int32
+             * @description The duration from now in minutes, up to 1440. 0 stops the trace.
+             */
+            minutes: number;
+        };
+        /** @description A wipe to request. */
+        DeviceWipeInput: {
+            /**
+             * @description The `device_id` of the device. A full wipe requires it as a confirmation, because it also
+             *     erases the user's private data.
+             */
+            confirm_device_id?: string | null;
+            /** @description What to remove. */
+            kind: components["schemas"]["DeviceWipeKind"];
+        };
+        /**
+         * @description What a wipe removes: only this account's data, or everything on the device.
+         * @enum {string}
+         */
+        DeviceWipeKind: "account" | "full";
+        /**
+         * @description The progress of a wipe. The request is repeated in every state except `acknowledged`.
+         *     `unverified` means that the acknowledgement came without valid credentials, and `failed` that
+         *     the device has reported an error.
+         * @enum {string}
+         */
+        DeviceWipeState: "pending" | "acknowledged" | "unverified" | "failed";
+        /** @description A request to wipe a device. */
+        DeviceWipeView: {
+            /** @description What is removed. */
+            kind: components["schemas"]["DeviceWipeKind"];
+            /**
+             * Format: int64
+             * @description The time of the device's report.
+             */
+            reported?: number | null;
+            /**
+             * Format: int64
+             * @description The time of the request, in milliseconds since the Unix epoch.
+             */
+            requested: number;
+            /** @description Who has requested the wipe. */
+            requester: components["schemas"]["DeviceRequester"];
+            /** @description The progress. */
+            state: components["schemas"]["DeviceWipeState"];
+        };
         /** @description The result of probing a directory without signing in. */
         DirectoryLook: {
             certificate?: components["schemas"]["ShownCertificate"] | null;
@@ -7716,6 +8129,11 @@ export interface components {
             items: components["schemas"]["FoundOwner"][];
             /** @description The locations that could not be read. */
             problems: string[];
+        };
+        /** @description The Internet free/busy URL for Outlook. */
+        FreeBusyView: {
+            /** @description The URL, with Outlook's placeholders `%NAME%` and `%SERVER%`; null while publishing is off. */
+            url?: string | null;
         };
         /** @description A group with its members. */
         GroupDetail: components["schemas"]["GroupView"] & {
@@ -9010,6 +9428,63 @@ export interface components {
             at: number;
             /** @description The reason for the failure. */
             reason: string;
+        };
+        /** @description A page of devices. */
+        MobileDeviceList: {
+            /** @description The devices, the most recently used first. */
+            items: components["schemas"]["MobileDeviceView"][];
+            /** @description The number of all matching devices. */
+            total: number;
+        };
+        /** @description A device of one user. The device itself reports its description, which is not verified. */
+        MobileDeviceView: {
+            /** @description Whether the device may synchronise. A wipe request takes precedence. */
+            access: components["schemas"]["DeviceAccessState"];
+            /** @description The client address at `last_sync`. */
+            address?: string | null;
+            /** @description The ActiveSync device ID that the device has chosen. */
+            device_id: string;
+            /** @description The ActiveSync device type, such as `iPhone`. */
+            device_type: string;
+            /**
+             * Format: int64
+             * @description The time of the first request, in milliseconds since the Unix epoch.
+             */
+            first_sync: number;
+            /**
+             * Format: uuid
+             * @description The ID of the device among those of its user.
+             */
+            id: string;
+            /**
+             * Format: int64
+             * @description The time of a recent request. The last request may be up to five minutes later.
+             */
+            last_sync: number;
+            /** @description The command that the device has repeated without progress in the last 15 minutes. */
+            looping_command?: string | null;
+            /** @description The model; may be empty. */
+            model: string;
+            /** @description The name that the user has given to the device; may be empty. */
+            name: string;
+            /** @description The operating system; may be empty. */
+            os: string;
+            /** @description How far the device enforces the current policy. */
+            policy: components["schemas"]["DevicePolicyState"];
+            /** @description The ActiveSync version, such as `16.1`. */
+            protocol_version: string;
+            /** @description Whether the device can remove this account without erasing everything else. */
+            supports_account_wipe: boolean;
+            /**
+             * Format: uuid
+             * @description The ID of the user.
+             */
+            user: string;
+            /** @description The user agent of the client. */
+            user_agent: string;
+            /** @description The address or the name of the user. */
+            user_name: string;
+            wipe?: components["schemas"]["DeviceWipeView"] | null;
         };
         /**
          * @description Which entries are mapped.
@@ -11723,6 +12198,20 @@ export interface components {
             quota_items: number | null;
             /** @default null */
             rights: components["schemas"]["RightsName"] | null;
+        };
+        /** @description The ActiveSync state of one user. */
+        UserDevices: {
+            /** @description Whether ActiveSync is turned on for this user. */
+            enabled: boolean;
+            /** @description The devices, the most recently used first. */
+            items: components["schemas"]["MobileDeviceView"][];
+            /** @description The setting `activesync.enabled`. */
+            service_enabled: boolean;
+            /**
+             * Format: int64
+             * @description The end of the running protocol trace, in milliseconds since the Unix epoch.
+             */
+            trace_until?: number | null;
         };
         /** @description A user to create or update. */
         UserInput: components["schemas"]["AccountInput"] & {
@@ -14445,6 +14934,43 @@ export interface operations {
                 };
                 content: {
                     "application/x-ndjson": components["schemas"]["DemoProgress"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_devices: {
+        parameters: {
+            query?: {
+                /** @description Lists only the devices with this access state. */
+                access?: "allowed" | "quarantined" | "blocked";
+                /** @description Matches text in the user, the device ID or the description of the device. Case is ignored. */
+                contains?: string;
+                /** @description The number of devices to skip. */
+                offset?: number;
+                /** @description The maximum number of devices, up to 1000. The default is 200. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MobileDeviceList"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -17701,6 +18227,135 @@ export interface operations {
             };
         };
     };
+    get_free_busy_url: {
+        parameters: {
+            query?: {
+                /** @description The name of the domain. The default is the primary domain. */
+                domain?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FreeBusyView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    regenerate_free_busy_secret: {
+        parameters: {
+            query?: {
+                /** @description The name of the domain. The default is the primary domain. */
+                domain?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FreeBusyView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    outlook_profile_file: {
+        parameters: {
+            query?: {
+                /** @description The name of the domain. The default is the primary domain. */
+                domain?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    outlook_registry_file: {
+        parameters: {
+            query?: {
+                /** @description The name of the domain. The default is the primary domain. */
+                domain?: string;
+                /**
+                 * @description The local or UNC path at which Outlook finds the profile file. The default is
+                 *     `C:\Program Files\Posthouse\posthouse-outlook.prf`.
+                 */
+                profile_path?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_pickups: {
         parameters: {
             query?: never;
@@ -19555,6 +20210,34 @@ export interface operations {
             };
         };
     };
+    apple_activesync_profile: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-apple-aspen-config": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     own_bin: {
         parameters: {
             query?: {
@@ -19998,6 +20681,34 @@ export interface operations {
             };
         };
     };
+    client_setup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ClientSetupView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     own_credentials: {
         parameters: {
             query?: never;
@@ -20136,6 +20847,122 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_own_devices: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserDevices"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_own_device: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    wipe_own_device: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MobileDeviceView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    cancel_own_device_wipe: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MobileDeviceView"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -20452,6 +21279,34 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["OidcRedirect"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_outlook_profile_file: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": number[];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -23078,6 +23933,134 @@ export interface operations {
             };
         };
     };
+    set_user_activesync: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ActiveSyncAccessInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserDevices"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    download_device_trace: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/plain": string;
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_device_trace: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DeviceTraceInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserDevices"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    wipe_user_devices: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserDevices"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     make_app_password: {
         parameters: {
             query?: never;
@@ -23787,6 +24770,166 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_user_devices: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserDevices"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_device: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                device: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_device_access: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                device: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DeviceAccessInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MobileDeviceView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    wipe_device: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                device: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DeviceWipeInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MobileDeviceView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    cancel_device_wipe: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                device: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MobileDeviceView"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
