@@ -60,6 +60,8 @@ impl Service {
 
     /// Appliance updates and their chunks.
     pub const UPDATES: Self = Self(33);
+    /// Queries for what a node remembers about mobile devices.
+    pub const DEVICES: Self = Self(34);
 
     /// Returns the traffic class that the service uses.
     pub fn class(self) -> TrafficClass {

@@ -20,8 +20,6 @@ use crate::{
     record::{StoredKey, device_key, stored_key},
 };
 
-/// The number of this service between nodes. It follows the constants of [`Service`].
-const SERVICE: Service = Service(34);
 const SYNC_KEY_TIMEOUT: Duration = Duration::from_secs(5);
 const TRACE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -47,7 +45,7 @@ impl RequestHandler for QueryHandler {
 
 impl DeviceService {
     pub(crate) fn serve_peers(self: &Arc<Self>) {
-        self.network.serve(SERVICE, Arc::new(QueryHandler(Arc::downgrade(self))));
+        self.network.serve(Service::DEVICES, Arc::new(QueryHandler(Arc::downgrade(self))));
     }
 
     fn respond(&self, request: &[u8]) -> postcard::Result<Vec<u8>> {
@@ -66,8 +64,9 @@ impl DeviceService {
     ) -> Vec<(NodeId, Option<T>)> {
         let ask = |peer: PeerState| {
             let request = postcard::to_allocvec(&query).ok().filter(|_| peer.reachable);
-            let pending = request
-                .map(|request| self.network.request(peer.node, SERVICE, request.into(), timeout));
+            let pending = request.map(|request| {
+                self.network.request(peer.node, Service::DEVICES, request.into(), timeout)
+            });
             async move {
                 let Some(pending) = pending else { return (peer.node, None) };
                 (peer.node, pending.await.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok()))
