@@ -157,7 +157,11 @@ impl TestNode {
         });
         let context = Arc::new(HttpContext {
             alerts,
-            devices: posthouse_devices::DeviceService::start(&node, directory.clone(), auth.clone()),
+            devices: posthouse_devices::DeviceService::start(
+                &node,
+                directory.clone(),
+                auth.clone(),
+            ),
             queue_backlog: Default::default(),
             tls,
             usage_cache: Default::default(),
