@@ -45,7 +45,7 @@ test-system: packages web ## Linters and all other tests: appliance, package, di
 lint: packages web ## Formatting, linters, licences and advisories
 	@tests/tools/lint
 
-bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, slapd and etcd, as ratios
+bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, SOGo, slapd and etcd, as ratios
 	@tests/tools/need tests/tools/bench-packages.txt
 	@tests/tools/bench
 	@tests/tools/bench-cluster

@@ -21,6 +21,8 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
+#[path = "bench-client/activesync.rs"]
+mod activesync;
 #[path = "bench-client/caldav.rs"]
 mod caldav;
 #[path = "bench-client/etcd.rs"]
@@ -56,6 +58,21 @@ async fn main() -> Result<()> {
             let server = caldav::Server::new(address, "/dav/", password)?;
             caldav::phones(&server, users, Duration::from_secs_f64(seconds.parse()?)).await?
         }
+        ["activesync", address, user, password, device] => {
+            activesync::sync_rates(address.parse()?, user, password, device)?
+        }
+        ["pings", https, smtp, password, pid, phones, seconds, users @ ..] => {
+            let load = activesync::PingLoad {
+                https: https.parse()?,
+                smtp: smtp.parse()?,
+                password,
+                pid: pid.parse()?,
+                phones: phones.parse()?,
+                duration: Duration::from_secs(seconds.parse()?),
+                users,
+            };
+            load.run()?
+        }
         ["etcd", address, writers, seconds] => {
             etcd::puts(address.parse()?, writers.parse()?, seconds.parse()?).await?
         }
@@ -74,6 +91,8 @@ async fn main() -> Result<()> {
         _ => bail!(
             "usage: bench-client imap ADDRESS USER PASSWORD FOLDER MESSAGES | fill ADDRESS USER PASSWORD ITEMS | \
              first ADDRESS USER PASSWORD | etcd ADDRESS WRITERS SECONDS | \
+             activesync ADDRESS USER PASSWORD DEVICE | \
+             pings HTTPS SMTP PASSWORD PID PHONES SECONDS USER… | \
              ldap URL DN PASSWORD BASE PEOPLE SEARCHES CLIENTS | \
              caldav ADDRESS PATH PASSWORD ROUND EVENTS REQUESTS USER… | \
              company ADDRESS PASSWORD PID REQUESTS USER… | phones ADDRESS PASSWORD SECONDS USER…"

@@ -189,7 +189,7 @@ impl<'s> Device<'s> {
 }
 
 /// Returns the CPU time of a process in seconds.
-fn cpu_seconds(pid: u32) -> Result<f64> {
+pub(crate) fn cpu_seconds(pid: u32) -> Result<f64> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let fields = text.rsplit_once(") ").context("no state")?.1.split(' ').skip(11).take(2);
     Ok(fields.map(str::parse::<f64>).sum::<Result<f64, _>>()? / 100.0)
