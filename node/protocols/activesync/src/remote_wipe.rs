@@ -100,7 +100,8 @@ pub(crate) async fn without_login(
     if exchange.pending().is_none() {
         return next.run(request).await;
     }
-    match exchange.respond(request.into_body()).await {
+    // Unboxed, this future would enlarge every waiting Ping.
+    match Box::pin(exchange.respond(request.into_body())).await {
         Some(response) => {
             let content_type = [(header::CONTENT_TYPE, "application/vnd.ms-sync.wbxml")];
             (content_type, wbxml::encode(&response)).into_response()

@@ -113,7 +113,8 @@ async fn authenticate(
     next: Next,
 ) -> Response {
     if let Some(token) = login::basic_credentials(request.headers()) {
-        match protocol.verify(&peer, &token).await {
+        // The future is large, and boxing frees it before a long poll starts.
+        match Box::pin(protocol.verify(&peer, &token)).await {
             Ok(identity) => request.extensions_mut().insert(identity),
             Err(reason) => return protocol.reject(&token, &reason, request, next).await,
         };

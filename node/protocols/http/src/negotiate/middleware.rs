@@ -61,7 +61,8 @@ async fn authenticate(
             service = service.keyword(), "cross-origin request with a Negotiate or NTLM token rejected");
         return (StatusCode::FORBIDDEN, "cross-origin requests are not allowed\n").into_response();
     }
-    let outcome = negotiator.step(request.version(), request.headers()).await;
+    // The future is large, and boxing frees it before a long poll starts.
+    let outcome = Box::pin(negotiator.step(request.version(), request.headers())).await;
     match outcome {
         Outcome::NoToken => run_without_token(&negotiator, request, next).await,
         Outcome::InvalidBase64 => {
