@@ -55,6 +55,8 @@ async fn serve(State(server): State<Arc<ActiveSync>>, request: Request) -> Respo
         (Some((identity, client)), &Method::POST) => {
             match RequestLine::parse(parts.uri.query().unwrap_or_default(), &parts.headers) {
                 Ok(line) => {
+                    // The headers refer to the connection's read buffer, which a Ping must not keep.
+                    drop(parts);
                     let device = DeviceId::from_client_id(&line.device_id);
                     post(
                         Session { server, identity, client, line, device, is_quarantined: false },
@@ -88,7 +90,7 @@ async fn post(mut session: Session, body: Body) -> Response {
     let mut request = None;
     let result = async {
         // The body is read first, so that the connection remains usable after a refusal.
-        let decoded = read_body(&session, body).await;
+        let decoded = Box::pin(read_body(&session, body)).await;
         Box::pin(admission::check(&mut session)).await?;
         request = decoded?;
         commands::dispatch(&session, request.as_ref()).await

@@ -131,10 +131,16 @@ struct Connection {
 }
 
 impl Connection {
+    /// The handshake and the stream are boxed, because the task would otherwise reserve space for
+    /// several copies of the TLS state for as long as the connection is open.
     async fn run(self, stream: ClientSocket) {
         let Some(tls) = &self.tls else { return self.serve_http(stream, None).await };
         let remote = self.endpoints.remote;
-        match timeout(HANDSHAKE_TIMEOUT, tls.accept_web(stream, remote.ip())).await {
+        let handshake = Box::pin(async {
+            let accepted = tls.accept_web(stream, remote.ip()).await?;
+            io::Result::Ok(accepted.map(|(stream, tls_info)| (Box::new(stream), tls_info)))
+        });
+        match timeout(HANDSHAKE_TIMEOUT, handshake).await {
             Ok(Ok(None)) => {}
             Ok(Ok(Some((stream, tls_info)))) => self.serve_http(stream, Some(tls_info)).await,
             Ok(Err(error)) => {
