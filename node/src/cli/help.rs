@@ -17,7 +17,10 @@ const GROUPS: &[(&str, &[&str])] = &[
             "migration",
         ],
     ),
-    ("Mailboxes", &["folder", "public-folder", "calendar", "delegate", "rules"]),
+    (
+        "Mailboxes",
+        &["folder", "public-folder", "calendar", "delegate", "rules", "device", "outlook"],
+    ),
     (
         "Mail flow",
         &["domain", "dns", "message", "resolve", "queue", "sender", "script", "relay", "etrn"],
