@@ -8,6 +8,7 @@ import { renameSync } from "node:fs";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 
 import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
 
@@ -64,6 +65,16 @@ async function deliver(to, body) {
   socket.destroy();
 }
 
+/** The node writes its statistics in batches, and a page that opens earlier is refreshed only after a minute. */
+async function waitUntilCounted(messages) {
+  for (const deadline = Date.now() + 20_000; Date.now() < deadline; await setTimeout(100)) {
+    const { items } = await (await page.request.get(`${URL}/api/v1/messages/counts?days=30`)).json();
+    const accepted = items.filter((count) => count.what === "accepted");
+    if (accepted.reduce((sum, count) => sum + count.messages, 0) >= messages) return;
+  }
+  assert.fail(`the node has not counted ${messages} messages`);
+}
+
 test("a new server shows the go-live checklist and does not claim to be healthy", async () => {
   await task("Add or import users").getByRole("img", { name: "OK" }).waitFor();
   await task("Install a TLS certificate").getByRole("img", { name: "To do" }).waitFor();
@@ -79,6 +90,7 @@ test("a new server shows the go-live checklist and does not claim to be healthy"
 test("received mail appears in the charts and in the fullest mailboxes", async () => {
   await deliver("anna@example.test", "A line of text.\r\n".repeat(4000));
   await deliver("bob@example.test", "Short.");
+  await waitUntilCounted(2);
   await go(page, "Statistics");
   const accepted = region("Accepted");
   await accepted.getByRole("img", { name: /^Accepted: 2 in 30 days/ }).waitFor();
