@@ -7,7 +7,6 @@ use axum::{
     body::{Body, to_bytes},
     extract::{Request, State},
     http::{HeaderName, HeaderValue, Method, StatusCode, header},
-    middleware::from_fn_with_state,
     response::{IntoResponse, Response},
 };
 use posthouse_auth::Identity;
@@ -40,12 +39,15 @@ const MAX_BODY: usize = 1 << 20;
 /// authenticated. The router limits the size of bodies itself.
 pub fn router(server: Arc<ActiveSync>) -> Router {
     tokio::spawn(wait::forward_events(server.clone()));
-    let wipe = from_fn_with_state(server.devices.clone(), remote_wipe::without_login);
-    Router::new().fallback(serve).layer(wipe).with_state(server)
+    Router::new().fallback(serve).with_state(server)
 }
 
 async fn serve(State(server): State<Arc<ActiveSync>>, request: Request) -> Response {
     let (mut parts, body) = request.into_parts();
+    if let Some(device) = remote_wipe::without_login(&server.devices, &parts) {
+        // Unboxed, this future would enlarge every waiting Ping.
+        return Box::pin(device.respond(&server.devices, body)).await;
+    }
     let (identity, client) =
         (parts.extensions.remove::<Identity>(), parts.extensions.remove::<IpAddr>());
     let mut response = match (identity.zip(client), &parts.method) {

@@ -5,13 +5,11 @@
 //! for its user name and device id. It receives nothing else, and its acknowledgement does not end
 //! the wipe request.
 
-use std::{net::IpAddr, sync::Arc};
+use std::net::IpAddr;
 
 use axum::{
     body::{Body, to_bytes},
-    extract::{Request, State},
-    http::{StatusCode, header},
-    middleware::Next,
+    http::{StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
 use posthouse_devices::{DeviceId, DeviceKey, DeviceService, UnverifiedUser, WipeKind, WipeState};
@@ -86,35 +84,37 @@ fn report(request: &Element, is_authenticated: bool) -> Option<(WipeKind, WipeSt
     })
 }
 
-/// A middleware that answers a request with rejected credentials if its device has a pending wipe.
-pub(crate) async fn without_login(
-    State(devices): State<Arc<DeviceService>>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let Some((key, line, client)) = unverified_device(&request) else {
-        return next.run(request).await;
-    };
-    let exchange =
-        WipeExchange { devices: &devices, key, line: &line, client, is_authenticated: false };
-    if exchange.pending().is_none() {
-        return next.run(request).await;
-    }
-    // Unboxed, this future would enlarge every waiting Ping.
-    match Box::pin(exchange.respond(request.into_body())).await {
-        Some(response) => {
-            let content_type = [(header::CONTENT_TYPE, "application/vnd.ms-sync.wbxml")];
-            (content_type, wbxml::encode(&response)).into_response()
-        }
-        None => StatusCode::BAD_REQUEST.into_response(),
-    }
+/// A device whose credentials were rejected.
+pub(crate) struct UnverifiedDevice {
+    key: DeviceKey,
+    line: RequestLine,
+    client: IpAddr,
 }
 
-fn unverified_device(request: &Request) -> Option<(DeviceKey, RequestLine, IpAddr)> {
-    let UnverifiedUser(account) = *request.extensions().get()?;
-    let line = RequestLine::parse(request.uri().query()?, request.headers()).ok()?;
+/// Returns the device of a request with rejected credentials if it has a pending wipe.
+pub(crate) fn without_login(devices: &DeviceService, request: &Parts) -> Option<UnverifiedDevice> {
+    let UnverifiedUser(account) = *request.extensions.get()?;
+    let line = RequestLine::parse(request.uri.query()?, &request.headers).ok()?;
     let key = (account, DeviceId::from_client_id(&line.device_id));
-    Some((key, line, *request.extensions().get()?))
+    let device = UnverifiedDevice { key, line, client: *request.extensions.get()? };
+    device.exchange(devices).pending().is_some().then_some(device)
+}
+
+impl UnverifiedDevice {
+    fn exchange<'a>(&'a self, devices: &'a DeviceService) -> WipeExchange<'a> {
+        let Self { key, ref line, client } = *self;
+        WipeExchange { devices, key, line, client, is_authenticated: false }
+    }
+
+    pub(crate) async fn respond(self, devices: &DeviceService, body: Body) -> Response {
+        match self.exchange(devices).respond(body).await {
+            Some(response) => {
+                let content_type = [(header::CONTENT_TYPE, "application/vnd.ms-sync.wbxml")];
+                (content_type, wbxml::encode(&response)).into_response()
+            }
+            None => StatusCode::BAD_REQUEST.into_response(),
+        }
+    }
 }
 
 #[cfg(test)]

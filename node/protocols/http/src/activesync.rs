@@ -5,14 +5,18 @@ use axum::{
     Router,
     extract::{Request, State},
     http::{StatusCode, Uri},
-    middleware::{Next, from_fn, from_fn_with_state},
+    middleware::{Next, from_fn_with_state},
     response::{IntoResponse, Response},
 };
 use posthouse_auth::{Authenticator, Identity, Service};
 use posthouse_directory::Directory;
+use posthouse_store::Actor;
 use tower::ServiceExt;
 
-use crate::{Peer, headers, protocol_auth::ProtocolAuth, with_response_layers};
+use crate::{
+    Peer, deferred::defer, headers, layers::with_compression, protocol_auth::ProtocolAuth,
+    with_response_layers,
+};
 
 /// The first segment of the endpoint's path (MS-ASHTTP §2.2.1.1.1).
 pub(crate) const PATH_SEGMENT: &str = "Microsoft-Server-ActiveSync";
@@ -20,7 +24,8 @@ pub(crate) const PATH_SEGMENT: &str = "Microsoft-Server-ActiveSync";
 /// Adds the ActiveSync endpoint to `others`, outside their body limit and response timeout.
 ///
 /// A request reaches `activesync` with the path `/Microsoft-Server-ActiveSync` and with the client's
-/// [`std::net::IpAddr`] as an extension. It also carries an [`Identity`] if it is authenticated.
+/// [`std::net::IpAddr`] as an extension. It also carries an [`Identity`] if it is authenticated,
+/// and its response is then [deferred](crate::resolve_deferred).
 pub fn with_activesync(
     others: Router,
     activesync: Router,
@@ -29,8 +34,8 @@ pub fn with_activesync(
 ) -> Router {
     let protocol =
         ProtocolAuth { auth, directory, service: Service::ActiveSync, audit_name: "ActiveSync" };
-    let activesync = protocol.protect(activesync.layer(from_fn(run_as_long_poll)));
-    others.layer(from_fn_with_state(with_response_layers(activesync), dispatch))
+    let endpoint = Router::new().fallback(run).with_state(with_compression(activesync));
+    others.layer(from_fn_with_state(with_response_layers(protocol.protect(endpoint)), dispatch))
 }
 
 /// Passes requests for the endpoint to its router. Clients vary the letter case of the path, and
@@ -62,10 +67,16 @@ fn with_canonical_path(uri: &Uri) -> Option<Uri> {
     Uri::from_parts(parts).ok()
 }
 
-/// Suspends the idle timeout while an authenticated request runs, because a Ping is silent for up
-/// to 59 minutes.
-async fn run_as_long_poll(peer: Peer, mut request: Request, next: Next) -> Response {
-    let _poll = request.extensions().get::<Identity>().is_some().then(|| peer.long_polls.start());
+/// Runs an authenticated request without its middleware and without the idle timeout, because a
+/// Ping is silent for up to 59 minutes.
+async fn run(State(activesync): State<Router>, peer: Peer, mut request: Request) -> Response {
     request.extensions_mut().insert(peer.address());
-    next.run(request).await
+    if request.extensions().get::<Identity>().is_none() {
+        return activesync.oneshot(request).await.into_response();
+    }
+    let (poll, actor) = (peer.long_polls.start(), Actor::current());
+    defer(async move {
+        let _poll = poll;
+        actor.scope(activesync.oneshot(request)).await.into_response()
+    })
 }

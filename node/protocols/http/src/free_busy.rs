@@ -40,11 +40,14 @@ impl FreeBusyKey {
         auth.secret(SECRET_NAME).map(|secret| Self(hmac::Key::new(hmac::HMAC_SHA256, &secret)))
     }
 
+    /// Generates and stores a key unless there is one.
+    pub async fn ensure(auth: &Authenticator, actor: Actor) -> Result<(), ChangeError> {
+        auth.put_secret_if_absent(actor, SECRET_NAME, &rand::random::<[u8; 32]>()).await
+    }
+
     /// Generates and stores a new key, which invalidates all previous URLs.
-    pub async fn generate(auth: &Authenticator, actor: Actor) -> Result<Self, ChangeError> {
-        let secret: [u8; 32] = rand::random();
-        auth.put_secret(actor, SECRET_NAME, &secret).await?;
-        Ok(Self(hmac::Key::new(hmac::HMAC_SHA256, &secret)))
+    pub async fn generate(auth: &Authenticator, actor: Actor) -> Result<(), ChangeError> {
+        auth.put_secret(actor, SECRET_NAME, &rand::random::<[u8; 32]>()).await
     }
 
     /// Returns the URL for the users of `domain`, with the placeholders that Outlook replaces.

@@ -17,7 +17,7 @@ use tower_http::{
     timeout::{RequestBodyTimeoutLayer, TimeoutLayer},
 };
 
-use crate::headers;
+use crate::{deferred, headers};
 
 /// The maximum time until a response starts.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -39,16 +39,26 @@ pub fn with_request_limits(router: Router, max_body: usize) -> Router {
 
 /// Compresses responses, adds the security headers to them and counts them.
 pub fn with_response_layers(router: Router) -> Router {
-    let compress =
-        DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
-    router
-        .layer(CompressionLayer::new().compress_when(compress))
+    with_compression(router)
         .layer(middleware::from_fn(headers::add))
         .layer(middleware::from_fn(count_responses))
 }
 
+pub(crate) fn with_compression(router: Router) -> Router {
+    let compress =
+        DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
+    router.layer(CompressionLayer::new().compress_when(compress))
+}
+
 async fn count_responses(request: Request, next: middleware::Next) -> Response {
     let response = next.run(request).await;
+    if !deferred::is_placeholder(&response) {
+        count(&response);
+    }
+    response
+}
+
+pub(crate) fn count(response: &Response) {
     let class = match response.status().as_u16() {
         ..300 => "2xx",
         300..400 => "3xx",
@@ -56,5 +66,4 @@ async fn count_responses(request: Request, next: middleware::Next) -> Response {
         _ => "5xx",
     };
     metrics::counter!("posthouse_http_responses_total", "class" => class).increment(1);
-    response
 }

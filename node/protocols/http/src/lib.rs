@@ -11,6 +11,7 @@ mod activesync;
 mod assets;
 mod autodiscover;
 mod dav;
+mod deferred;
 mod forwarded;
 pub mod free_busy;
 pub mod headers;
@@ -27,11 +28,13 @@ mod protocol_auth;
 mod redirect;
 mod serve;
 mod ui_routing;
+mod unread_body;
 
 pub use activesync::with_activesync;
 pub use assets::{StaticFile, WebUi};
 pub use autodiscover::{ClientSettings, autodiscover_router};
 pub use dav::with_dav;
+pub use deferred::resolve_deferred;
 #[doc(hidden)]
 pub use forwarded::fuzz_forwarded_for;
 pub use kdc_proxy::kdc_proxy_router;

@@ -1,9 +1,10 @@
 //! Accepts connections, with TLS, limits and graceful shutdown.
 
 use std::{
+    convert::Infallible,
     io,
     net::{IpAddr, SocketAddr},
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
@@ -25,13 +26,16 @@ use parking_lot::Mutex;
 use posthouse_auth::{ConnectionLimiter, ConnectionPermit, ServerTls, TlsSessionInfo};
 use posthouse_net::{ClientSocket, Endpoints, ListenSocket, Listener};
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
+    io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncWrite},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use crate::{Peer, forwarded::forwarded_client, idle_timeout::TimeoutStream};
+use crate::{
+    Peer, forwarded::forwarded_client, idle_timeout::TimeoutStream, resolve_deferred,
+    unread_body::discard_when_dropped,
+};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for receiving the request headers, including idle time before them.
@@ -51,6 +55,10 @@ const PING_INTERVAL: Duration = Duration::from_secs(15 * 60);
 const PING_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long requests in progress may continue after shutdown starts.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+static ANY_VERSION: LazyLock<auto::Builder<TokioExecutor>> = LazyLock::new(builder);
+static HTTP1_ONLY: LazyLock<auto::Builder<TokioExecutor>> =
+    LazyLock::new(|| builder().http1_only());
 
 /// The maximum numbers of concurrent connections.
 #[derive(Clone, Copy, Debug)]
@@ -134,7 +142,7 @@ impl Connection {
     /// The handshake and the stream are boxed, because the task would otherwise reserve space for
     /// several copies of the TLS state for as long as the connection is open.
     async fn run(self, stream: ClientSocket) {
-        let Some(tls) = &self.tls else { return self.serve_http(stream, None).await };
+        let Some(tls) = &self.tls else { return self.serve_http(stream, None, &ANY_VERSION).await };
         let remote = self.endpoints.remote;
         let handshake = Box::pin(async {
             let accepted = tls.accept_web(stream, remote.ip()).await?;
@@ -142,7 +150,12 @@ impl Connection {
         });
         match timeout(HANDSHAKE_TIMEOUT, handshake).await {
             Ok(Ok(None)) => {}
-            Ok(Ok(Some((stream, tls_info)))) => self.serve_http(stream, Some(tls_info)).await,
+            Ok(Ok(Some((mut stream, tls_info)))) => {
+                let first_bytes = timeout(HEADER_TIMEOUT, builder_for(&mut stream));
+                if let Some(Ok(Ok(builder))) = self.stop.run_until_cancelled(first_bytes).await {
+                    self.serve_http(stream, Some(tls_info), builder).await;
+                }
+            }
             Ok(Err(error)) => {
                 tracing::debug!(target: "debug", %remote, %error, "TLS handshake failed");
             }
@@ -156,18 +169,23 @@ impl Connection {
         &self,
         stream: S,
         tls: Option<TlsSessionInfo>,
+        builder: &auto::Builder<TokioExecutor>,
     ) {
         let (endpoints, is_reverse_proxy) = (self.endpoints, self.is_reverse_proxy.clone());
         let peer = Peer::from_connection(endpoints, tls, self.permit.clone());
         let stream = TimeoutStream::new(stream, peer.long_polls.clone());
         let service = self.router.clone().map_request(move |request: Request<Incoming>| {
             let mut request = request.map(Body::new);
+            if request.version() == Version::HTTP_2 {
+                request = request.map(discard_when_dropped);
+            }
             let client = forwarded_client(endpoints, request.headers(), &*is_reverse_proxy);
             let peer = client.map_or_else(|| peer.clone(), |client| peer.forwarded_for(client));
             request.extensions_mut().insert(peer);
             request
         });
-        let builder = builder();
+        let service = service
+            .and_then(async |response| Ok::<_, Infallible>(resolve_deferred(response).await));
         let connection =
             builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
         tokio::pin!(connection);
@@ -206,6 +224,15 @@ async fn limit_header_size(request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
+/// Selects HTTP/1 if the client's first bytes are not the HTTP/2 preface. The detection of the HTTP
+/// library would consume those bytes separately, which doubles the connection's read buffer.
+async fn builder_for(
+    stream: &mut (impl AsyncBufRead + Unpin),
+) -> io::Result<&'static auto::Builder<TokioExecutor>> {
+    let may_be_http2 = stream.fill_buf().await?.iter().zip(b"PRI ").all(|(a, b)| a == b);
+    Ok(if may_be_http2 { &ANY_VERSION } else { &HTTP1_ONLY })
+}
+
 fn builder() -> auto::Builder<TokioExecutor> {
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder
@@ -233,10 +260,12 @@ mod tests {
     use hyper::client::conn::{http1, http2};
     use posthouse_net::Route;
     use tokio::{
+        io::{AsyncWriteExt, DuplexStream},
         sync::mpsc,
         task::JoinHandle,
         time::{Instant, sleep},
     };
+    use tokio_util::io::ReaderStream;
 
     use super::*;
 
@@ -262,22 +291,28 @@ mod tests {
         sleep(HEARTBEAT).await;
     }
 
-    async fn send(version: Version, is_proxied: bool, body: &'static str) -> Waiting {
-        let (started, mut handlers) = mpsc::channel(1);
+    /// Serves `router` on a connection in memory, and returns the client's end.
+    fn connect(router: Router, is_proxied: bool) -> TokioIo<DuplexStream> {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 443));
         let permit = ConnectionLimiter::new().try_acquire(address.ip(), 1, 1).unwrap();
         let connection = Connection {
             endpoints: Endpoints { remote: address, local: address, route: Route::Direct },
             is_reverse_proxy: Arc::new(move |from| is_proxied && from == address.ip()),
             tls: None,
-            router: Router::new().route("/", post(wait)).with_state(started),
+            router,
             stop: CancellationToken::new(),
             permit: Arc::new(Mutex::new(permit)),
         };
         let (ours, theirs) = tokio::io::duplex(1 << 16);
-        tokio::spawn(async move { connection.serve_http(ours, None).await });
+        tokio::spawn(async move { connection.serve_http(ours, None, &ANY_VERSION).await });
+        TokioIo::new(theirs)
+    }
+
+    async fn send(version: Version, is_proxied: bool, body: &'static str) -> Waiting {
+        let (started, mut handlers) = mpsc::channel(1);
+        let stream = connect(Router::new().route("/", post(wait)).with_state(started), is_proxied);
         let request = Request::post("http://x/").header("x-forwarded-for", "192.0.2.7");
-        let (request, stream) = (request.body(Body::from(body)).unwrap(), TokioIo::new(theirs));
+        let request = request.body(Body::from(body)).unwrap();
         let (response, client_connection) = if version == Version::HTTP_2 {
             let (mut sender, client) =
                 http2::handshake(TokioExecutor::new(), stream).await.unwrap();
@@ -299,6 +334,33 @@ mod tests {
             let response = send(version, false, "other").await.response;
             assert!(response.await.unwrap().is_err(), "{version:?}");
         }
+    }
+
+    /// Starts an HTTP/2 upload that the handler refuses without reading it. Writing to the returned
+    /// stream fails once the server has reset the request.
+    async fn refused_upload() -> DuplexStream {
+        let router = Router::new().route("/", post(|| async { StatusCode::UNAUTHORIZED }));
+        let (mut sender, client) =
+            http2::handshake(TokioExecutor::new(), connect(router, false)).await.unwrap();
+        tokio::spawn(client);
+        let (upload, body) = tokio::io::duplex(1 << 16);
+        let request = Request::post("http://x/").body(Body::from_stream(ReaderStream::new(body)));
+        let response = sender.send_request(request.unwrap()).await.unwrap();
+        assert_eq!(response.status(), StatusCode::UNAUTHORIZED);
+        upload
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn refused_http2_upload_is_reset_only_if_it_is_slow_or_large() {
+        let mut upload = refused_upload().await;
+        sleep(Duration::from_secs(1)).await;
+        upload.write_all(&vec![0; 500_000]).await.unwrap();
+        sleep(Duration::from_secs(5)).await;
+        assert!(upload.write_all(&vec![0; 200_000]).await.is_err());
+
+        let started = Instant::now();
+        assert!(refused_upload().await.write_all(&vec![0; 5_000_000]).await.is_err());
+        assert!(started.elapsed() < Duration::from_secs(1));
     }
 
     #[tokio::test(start_paused = true)]

@@ -92,14 +92,14 @@ impl PingLoad<'_> {
     /// Returns what the waiting phones add to the node's memory and CPU time, and how soon new mail
     /// ends their Pings. The memory includes what their first synchronisation left in caches.
     pub(crate) fn run(&self) -> Result<Value> {
-        let (idle_cpu, idle_memory) = (self.cpu_percent()?, self.resident_megabytes()?);
+        let (idle_cpu, (idle_data, idle_code)) = (self.cpu_percent()?, self.resident_megabytes()?);
         let mut waiting = Vec::new();
         for (index, user) in self.users.iter().enumerate() {
             let numbers = (index..self.phones).step_by(self.users.len());
             let phones = numbers.map(|number| self.start_ping(user, number));
             waiting.push((user, phones.collect::<Result<Vec<_>>>()?));
         }
-        let (cpu, memory) = (self.cpu_percent()?, self.resident_megabytes()?);
+        let (cpu, (data, code)) = (self.cpu_percent()?, self.resident_megabytes()?);
         let ended = waiting.iter().flat_map(|(_, phones)| phones).filter(|one| one.is_finished());
         ensure!(ended.count() == 0, "a Ping has ended although nothing has changed");
         let mut latencies = Vec::new();
@@ -108,7 +108,8 @@ impl PingLoad<'_> {
         }
         latencies.sort_by(f64::total_cmp);
         Ok(json!([
-            ["added resident memory, MB", memory - idle_memory],
+            ["added anonymous memory, MB", data - idle_data],
+            ["added file-backed memory (program code), MB", code - idle_code],
             ["CPU time without phones, % of a core", idle_cpu],
             ["added CPU time, % of a core", cpu - idle_cpu],
             ["from MAIL FROM to the end of a Ping, median, ms", latencies.get(latencies.len() / 2)],
@@ -154,9 +155,14 @@ impl PingLoad<'_> {
         Ok((cpu_seconds(self.pid)? - before) / self.duration.as_secs_f64() * 100.0)
     }
 
-    fn resident_megabytes(&self) -> Result<f64> {
+    /// Returns the anonymous and the file-backed resident memory. The kernel evicts the latter at
+    /// will, so their sum varies between runs.
+    fn resident_megabytes(&self) -> Result<(f64, f64)> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid))?;
-        let size = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
-        Ok(size.context("no resident size")?.trim().parse::<f64>()? * 1024.0 / 1e6)
+        let megabytes = |name| {
+            let size = status.lines().find_map(|line| line.strip_prefix(name)?.strip_suffix("kB"));
+            anyhow::Ok(size.context("no resident size")?.trim().parse::<f64>()? * 1024.0 / 1e6)
+        };
+        Ok((megabytes("RssAnon:")?, megabytes("RssFile:")?))
     }
 }

@@ -1,12 +1,12 @@
 //! Any node answers any phone.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     activesync::{
         CONTACTS, Connection, DRAFTS, INBOX, Phone, SENT, add,
         tags::{compose, contacts, email},
     },
-    cluster::TestCluster,
+    cluster::{TIMEOUT, TestCluster, wait},
     load::{Load, LoadOptions},
 };
 
@@ -66,6 +66,28 @@ fn push_works_on_any_node_and_a_mailbox_move_costs_one_repeated_request() -> Res
     assert_eq!(phone.sync(&sent)?.values(email::Subject), ["Once"]);
     cluster.wait_until_delivered()?;
     cluster.wait_for_inbox(2, "bob", &["once"])
+}
+
+#[test]
+fn nodes_that_are_asked_at_once_show_the_same_free_busy_token() -> Result<()> {
+    let cluster = TestCluster::start(3)?;
+    cluster.node(1).json(["setting", "set", "calendar.publish_free_busy", "true"])?;
+    let token = |number| {
+        // The URL is absent until the node has applied the setting.
+        let url = wait(TIMEOUT, || {
+            let shown = cluster.node(number).json(["outlook", "free-busy-url"])?;
+            shown["url"].as_str().map(str::to_owned).context("publishing is off")
+        })?;
+        anyhow::Ok(url.split_once("/freebusy/").unwrap().1.to_owned())
+    };
+    let first = std::thread::scope(|scope| {
+        [1, 2, 3].map(|number| scope.spawn(move || token(number))).map(|one| one.join().unwrap())
+    });
+    let stored = token(1)?;
+    for shown in first {
+        assert_eq!(shown?, stored);
+    }
+    Ok(())
 }
 
 #[test]

@@ -12,7 +12,7 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::Identity;
 use posthouse_directory::{Change, Rights, SettingChange, key};
-use posthouse_http::{Peer, with_activesync};
+use posthouse_http::{Peer, resolve_deferred, with_activesync};
 use tower::ServiceExt;
 
 use crate::support::{PASSWORD, TestNode};
@@ -41,6 +41,7 @@ async fn send(node: &TestNode, path: &str, headers: &[(&str, &str)]) -> (u16, St
         headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
     let router = with_activesync(others, endpoint, auth, directory);
     let response = router.oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
+    let response = resolve_deferred(response).await;
     let status = response.status().as_u16();
     let body = to_bytes(response.into_body(), 1 << 16).await.unwrap();
     (status, String::from_utf8(body.to_vec()).unwrap())

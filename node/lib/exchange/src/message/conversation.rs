@@ -8,6 +8,8 @@ use super::{Message, message_ids};
 /// The prefixes of replies and forwards in common languages.
 const SUBJECT_PREFIXES: [&str; 12] =
     ["re", "fw", "fwd", "aw", "wg", "antw", "sv", "vs", "tr", "rv", "odp", "res"];
+/// Maximum number of leading subject tags that are ignored.
+const MAX_TAGS: usize = 8;
 /// The seconds between the FILETIME epoch (1601) and the Unix epoch.
 const FILETIME_EPOCH_OFFSET: u64 = 11_644_473_600;
 
@@ -61,9 +63,14 @@ pub(super) fn topic(mut subject: &str) -> &str {
     subject.trim()
 }
 
-/// White space is ignored, because clients fold long subjects at different positions.
-fn topic_hash(topic: &str) -> [u8; 8] {
-    short_hash(&topic.to_lowercase().replace(char::is_whitespace, ""))
+/// White space is ignored, because clients fold long subjects at different positions. Leading tags
+/// such as `[EXTERNAL]` are ignored, because only some messages of a conversation have them.
+fn topic_hash(mut text: &str) -> [u8; 8] {
+    for _ in 0..MAX_TAGS {
+        let tagged = text.strip_prefix('[').and_then(|tagged| tagged.split_once(']'));
+        text = tagged.map_or(text, |(_, rest)| topic(rest));
+    }
+    short_hash(&text.to_lowercase().replace(char::is_whitespace, ""))
 }
 
 fn short_hash(text: &str) -> [u8; 8] {

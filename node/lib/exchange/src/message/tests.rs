@@ -88,6 +88,7 @@ fn a_conversation_needs_the_same_first_message_and_topic() {
     let first = id("Subject: Budget\r\nMessage-ID: <1@x.test>");
     assert_eq!(parse(RICH).conversation_id(), first);
     assert_eq!(id("Subject: RE: budget\r\nMessage-ID: <3@x>\r\nIn-Reply-To: <1@x.test>"), first);
+    assert_eq!(id("Subject: Re: [SPAM] [EXTERNAL] AW: Budget\r\nReferences: <1@x.test>"), first);
     assert_ne!(id("Subject: Budget\r\nMessage-ID: <9@x.test>"), first);
     assert_ne!(id("Subject: Lunch\r\nReferences: <1@x.test>"), first);
     assert!(first.may_include(&parse(RICH).structure.envelope));
