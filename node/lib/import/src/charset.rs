@@ -103,6 +103,13 @@ pub fn decode(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<DecodedT
     Ok(most_likely(bytes, tld))
 }
 
+/// Decodes a file that is UTF-8, or UTF-16 with a byte order mark. Returns `None` for any other
+/// file, because this function never guesses.
+pub fn decode_unicode(bytes: &[u8]) -> Option<String> {
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
+    (!is_malformed && !text.contains('\0')).then(|| text.into_owned())
+}
+
 fn most_likely(bytes: &[u8], tld: &str) -> DecodedText {
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     detector.feed(bytes, true);

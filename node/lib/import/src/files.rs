@@ -13,7 +13,6 @@ pub mod names;
 mod owners;
 mod pst;
 mod read;
-mod rtf;
 mod status_headers;
 #[cfg(test)]
 mod tests;
@@ -23,6 +22,7 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
+use posthouse_mime::rtf;
 use posthouse_remote_storage::{RemoteStorage, StorageError, StorageErrorKind, display_path, join};
 
 pub use self::{

@@ -1,7 +1,17 @@
-//! Detects TNEF attachments (MS-OXTNEF), which Outlook sends as `winmail.dat`.
+//! Detects and reads TNEF attachments (MS-OXTNEF), which Outlook sends as `winmail.dat`.
+
+mod compressed_rtf;
+mod properties;
+mod reader;
+#[doc(hidden)]
+pub mod testing;
+#[cfg(test)]
+mod tests;
 
 use mail_parser::MessageParser;
 use memchr::memmem;
+
+pub use reader::{Tnef, TnefAttachment, TnefBody, TnefBodyFormat};
 
 /// Returns whether the message may contain `winmail.dat`.
 pub fn may_have_winmail(message: &[u8]) -> bool {
@@ -13,7 +23,7 @@ pub fn may_have_winmail(message: &[u8]) -> bool {
 pub fn is_winmail_meeting(message: &[u8]) -> bool {
     let Some(parsed) = MessageParser::new().parse(message) else { return false };
     let contents = parsed.parts.iter().map(|part| part.contents());
-    contents.filter(|bytes| bytes.starts_with(&[0x78, 0x9f, 0x3e, 0x22])).any(|bytes| {
+    contents.filter(|bytes| bytes.starts_with(reader::SIGNATURE)).any(|bytes| {
         let head = bytes.get(..1024).unwrap_or(bytes);
         let classes = ["IPM.Microsoft Schedule.Mtg", "IPM.Schedule.Meeting"];
         classes.iter().any(|class| memmem::find(head, class.as_bytes()).is_some())

@@ -33,6 +33,20 @@ impl BodyPart {
             _ => charset::HeaderDecoder::new(&[]).decode(&bytes).into_owned(),
         }
     }
+
+    /// Returns the content as text only if it is UTF-8 or valid in the declared charset. Unlike
+    /// [`Self::text`], this never guesses, so the result may replace the content.
+    pub fn exact_text(&self, message: &[u8]) -> Option<String> {
+        let bytes = self.content(message);
+        let is_utf8 = |name: &String| {
+            ["us-ascii", "utf-8", "utf8"].iter().any(|known| name.eq_ignore_ascii_case(known))
+        };
+        match self.param("charset").filter(|name| !is_utf8(name)) {
+            Some(name) => charset::decode(name.as_bytes(), &bytes)
+                .filter(|text| !text.contains(char::REPLACEMENT_CHARACTER)),
+            None => String::from_utf8(bytes.into_owned()).ok(),
+        }
+    }
 }
 
 /// Decodes base64 (RFC 2045 §6.8), skipping characters outside the alphabet.

@@ -33,6 +33,11 @@ impl<'a> HtmlTokenizer<'a> {
         Self { html, lower, at: 0, unclosed: Vec::new() }
     }
 
+    /// Returns the offset of the first byte that has not been read yet.
+    pub fn position(&self) -> usize {
+        self.at
+    }
+
     fn rest(&self) -> &'a str {
         &self.lower[self.at..]
     }

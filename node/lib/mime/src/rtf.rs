@@ -9,10 +9,10 @@ const MAX_DEPTH: usize = 256;
 
 /// A message body.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Body {
-    pub(super) text: String,
+pub struct Body {
+    pub text: String,
     /// Whether `text` is HTML rather than plain text.
-    pub(super) is_html: bool,
+    pub is_html: bool,
 }
 
 enum Token<'a> {
@@ -174,7 +174,7 @@ impl RtfReader {
 }
 
 /// Returns the body of an RTF document. Malformed input yields whatever text can be read from it.
-pub(super) fn extract_body(mut input: &[u8]) -> Body {
+pub fn extract_body(mut input: &[u8]) -> Body {
     let mut reader = RtfReader {
         output: Output { units: Vec::new(), bytes: Vec::new(), encoding: WINDOWS_1252 },
         group: GroupState { fallback_length: 1, ..GroupState::default() },
@@ -250,13 +250,20 @@ fn font_encoding(charset: i32) -> Option<&'static Encoding> {
     })
 }
 
-fn code_page(number: i32) -> Option<&'static Encoding> {
+/// Returns the encoding of a Windows code page.
+pub(crate) fn code_page(number: i32) -> Option<&'static Encoding> {
     match number {
         932 => Some(encoding_rs::SHIFT_JIS),
         936 => Some(encoding_rs::GBK),
-        949 => Some(encoding_rs::EUC_KR),
+        949 | 51949 => Some(encoding_rs::EUC_KR),
         950 => Some(encoding_rs::BIG5),
         10000 => Some(encoding_rs::MACINTOSH),
+        20866 => Some(encoding_rs::KOI8_R),
+        21866 => Some(encoding_rs::KOI8_U),
+        28591..=28606 => Encoding::for_label(format!("iso-8859-{}", number - 28590).as_bytes()),
+        50220..=50222 => Some(encoding_rs::ISO_2022_JP),
+        51932 => Some(encoding_rs::EUC_JP),
+        54936 => Some(encoding_rs::GB18030),
         65001 => Some(encoding_rs::UTF_8),
         _ => Encoding::for_label(format!("windows-{number}").as_bytes()),
     }

@@ -1,0 +1,57 @@
+//! Writes TNEF streams for tests and for the seeds of fuzz targets.
+
+use super::{
+    properties::{BINARY, UNICODE},
+    reader::{
+        ATT_ATTACH_DATA, ATT_ATTACH_REND_DATA, ATT_ATTACH_TITLE, ATT_ATTACHMENT, ATT_MSG_PROPS,
+        SIGNATURE, checksum,
+    },
+};
+
+fn length(count: usize) -> [u8; 4] {
+    u32::try_from(count).unwrap_or(u32::MAX).to_le_bytes()
+}
+
+pub fn stream(attributes: &[Vec<u8>]) -> Vec<u8> {
+    [SIGNATURE, &[1, 0], &attributes.concat()].concat()
+}
+
+pub fn attribute(id: u32, value: &[u8]) -> Vec<u8> {
+    let sum = checksum(value).to_le_bytes();
+    [&[2][..], &id.to_le_bytes(), &length(value.len()), value, &sum].concat()
+}
+
+/// Returns a property of a type with variable length.
+pub fn property(kind: u16, id: u16, value: &[u8]) -> Vec<u8> {
+    let (tag, padding) = ([kind, id].map(u16::to_le_bytes), value.len().wrapping_neg() % 4);
+    [&tag.concat()[..], &length(1), &length(value.len()), value, &vec![0; padding]].concat()
+}
+
+pub fn binary(id: u16, value: &[u8]) -> Vec<u8> {
+    property(BINARY, id, value)
+}
+
+pub fn text(id: u16, text: &str) -> Vec<u8> {
+    let units = text.encode_utf16().chain([0]);
+    property(UNICODE, id, &units.flat_map(u16::to_le_bytes).collect::<Vec<_>>())
+}
+
+fn list(id: u32, properties: &[Vec<u8>]) -> Vec<u8> {
+    attribute(id, &[&length(properties.len())[..], &properties.concat()].concat())
+}
+
+/// Returns the attribute with the properties of the message.
+pub fn message(properties: &[Vec<u8>]) -> Vec<u8> {
+    list(ATT_MSG_PROPS, properties)
+}
+
+/// Returns the attributes of a file with this long name and the short name `FILE~1.DAT`.
+pub fn file(name: &str, content: &[u8], properties: &[Vec<u8>]) -> Vec<u8> {
+    [
+        attribute(ATT_ATTACH_REND_DATA, &[0; 14]),
+        attribute(ATT_ATTACH_TITLE, b"FILE~1.DAT\0"),
+        attribute(ATT_ATTACH_DATA, content),
+        list(ATT_ATTACHMENT, &[&[text(0x3707, name)], properties].concat()),
+    ]
+    .concat()
+}
