@@ -10,12 +10,13 @@ pub(crate) mod two_factor;
 use std::{
     net::IpAddr,
     sync::{Arc, Weak},
+    time::Duration,
 };
 
 use posthouse_cluster::Environment;
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, Directory, DirectoryUpdate, DocumentSpace, DomainId,
-    PasswordVerifier, key,
+    AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, DirectoryUpdate,
+    DocumentSpace, DomainId, PasswordVerifier, key,
 };
 use tokio::sync::broadcast::{self, error::RecvError};
 use zeroize::Zeroizing;
@@ -325,6 +326,27 @@ impl Authenticator {
         let ciphertext = self.inner.vault.seal(name, secret);
         let change = Change::PutSecret { name: name.to_owned(), ciphertext };
         self.inner.directory.change(actor, change).await
+    }
+
+    /// Stores a secret unless one with this name exists. If several nodes try at once, all of them
+    /// afterwards read the same secret.
+    pub async fn put_secret_if_absent(
+        &self,
+        actor: Actor,
+        name: &str,
+        secret: &[u8],
+    ) -> Result<(), ChangeError> {
+        if self.secret(name).is_some() {
+            return Ok(());
+        }
+        // The marker only has to outlast the time in which another node can be unaware of the secret.
+        let marker =
+            self.inner.use_marker("first-secret", name.as_bytes(), Duration::from_hours(1));
+        let put = Change::PutSecret { name: name.to_owned(), ciphertext: self.seal(name, secret) };
+        match self.inner.directory.change(actor, Change::All(vec![marker, put])).await {
+            Err(ChangeError::Refused(ChangeRefusedError::Exists)) => Ok(()),
+            result => result,
+        }
     }
 
     /// Returns the named secret. Returns `None` if it does not exist, or if it was encrypted with a

@@ -20,6 +20,8 @@ pub enum Service {
     Jmap,
     /// Exchange ActiveSync.
     ActiveSync,
+    /// NNTP, which supports only passwords.
+    Nntp,
 }
 
 impl Service {
@@ -34,6 +36,7 @@ impl Service {
             Self::Dav => "CalDAV",
             Self::Jmap => "JMAP",
             Self::ActiveSync => "ActiveSync",
+            Self::Nntp => "NNTP",
         }
     }
 
@@ -47,6 +50,7 @@ impl Service {
         Self::Dav,
         Self::Jmap,
         Self::ActiveSync,
+        Self::Nntp,
     ];
 
     /// Returns the keyword used in access rules and in the service lists of app passwords.
@@ -60,6 +64,15 @@ impl Service {
             Self::Dav => "dav",
             Self::Jmap => "jmap",
             Self::ActiveSync => "activesync",
+            Self::Nntp => "nntp",
+        }
+    }
+
+    /// Returns the minimum cluster level at which the keyword may be stored.
+    pub const fn level(self) -> u32 {
+        match self {
+            Self::Nntp => 24,
+            _ => 1,
         }
     }
 
@@ -76,6 +89,7 @@ impl Service {
             Self::Ldap => "ldap",
             Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync => "HTTP",
             Self::Pop3 => "pop",
+            Self::Nntp => "nntp",
         }
     }
 }
@@ -91,6 +105,7 @@ impl Service {
             Self::Ldap => &["ldap"],
             Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync => &["HTTP"],
             Self::Pop3 => &["pop"],
+            Self::Nntp => &["nntp"],
         }
     }
 }

@@ -32,7 +32,15 @@
 /// 15. Scheduled messages in backups, and domains that are exempt from DANE.
 /// 16. The client host name, floating addresses, trusted proxies and alert channels.
 /// 17. ActiveSync devices and published free/busy information.
-pub const LEVEL: u32 = 17;
+/// 18. The quarantine.
+/// 19. Further filter controls, and the built-in virus scanner.
+/// 20. Disclaimers, and the language of notices.
+/// 21. Mailing lists.
+/// 22. Collection from provider mailboxes.
+/// 23. Holding the queue, sending windows, retry intervals and the conversion of attachments.
+/// 24. NNTP.
+/// 25. Limits of a domain, and the HTTP proxy.
+pub const LEVEL: u32 = 25;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -192,6 +192,15 @@ pub enum Change {
     /// A precondition that fails the enclosing [`Change::All`] unless the source exists and has
     /// this [`SourceSpec::watermark`].
     IfWatermark { source: SourceId, watermark: Option<Vec<u8>> },
+
+    // Level 19.
+    /// Adds to the numbers of messages that a domain's users have marked as ham and as spam.
+    CountSpamMarkings { domain: DomainId, added: [u32; 2] },
+
+    // Level 25.
+    /// A condition that fails the enclosing [`Change::All`] if the domain has more than `max` users
+    /// after the preceding changes.
+    IfUsersAtMost { domain: DomainId, max: u32 },
 }
 
 impl Change {
@@ -265,8 +274,12 @@ impl Change {
             Self::IfUnchanged { .. } | Self::EditMembers { .. } => 5,
             Self::PurgeExpired(_) => 6,
             Self::SetPublished { .. } => 8,
-            Self::Train(_) => 9,
+            Self::Train(samples) => {
+                samples.iter().map(|sample| sample.model().level()).max().unwrap_or(9)
+            }
             Self::IfWatermark { .. } => 16,
+            Self::CountSpamMarkings { .. } => 19,
+            Self::IfUsersAtMost { .. } => 25,
         }
     }
 }

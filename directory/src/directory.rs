@@ -173,6 +173,7 @@ impl Directory {
         actor: Actor,
         change: Change,
     ) -> Result<ChangeOutcome, ChangeError> {
+        let change = self.with_user_limits(change)?;
         self.require_level(change.level()).await?;
         let environment = &self.inner.environment;
         let proposal =
@@ -249,6 +250,11 @@ impl Directory {
     pub fn resolve(&self, address: &str) -> Resolution {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.resolve(address, now))
+    }
+
+    /// Returns the mailing list or public folder that handles mail for exactly this address.
+    pub fn list_address(&self, address: &str) -> Option<crate::ListAddress> {
+        self.read(|index| index.list_address(address))
     }
 
     /// Resolves queued mail that was accepted for the mailbox of the user with this address.

@@ -15,6 +15,10 @@ pub struct EtrnServer {
     pub domains: Vec<String>,
     #[serde(rename = "every")]
     pub interval_minutes: u32,
+    /// The local time of day as `HH:MM`. If it is set, the server is polled once a day instead of
+    /// at the interval.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub at: String,
     /// The name of the time range during which the server is polled. Empty means always.
     pub during: String,
     pub description: String,
@@ -30,4 +34,6 @@ impl Document for EtrnServer {
 impl EtrnServer {
     /// The maximum number of domains for one server.
     pub const MAX_DOMAINS: usize = 100;
+    /// The minimum cluster level for [`Self::at`].
+    pub const TIME_OF_DAY_LEVEL: u32 = DocumentSpace::CollectionAccount.level();
 }

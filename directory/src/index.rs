@@ -3,6 +3,7 @@
 mod addresses;
 mod conflicts;
 mod mail_limits;
+mod mailing_lists;
 mod names;
 mod new_account;
 mod pattern;

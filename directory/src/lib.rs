@@ -16,16 +16,21 @@ mod claim;
 mod cluster;
 mod delegates;
 mod directory;
+mod disclaimer;
 mod document;
+mod domain_limits;
 mod entry;
 mod etrn;
 mod floating_address;
+mod http_proxy;
 mod index;
 mod leaver;
 mod machine;
 mod mail_limits;
+mod mailing_list;
 pub mod name;
 mod networks;
+mod notice_translation;
 mod person;
 mod publication;
 mod relay;
@@ -48,7 +53,7 @@ mod update;
 pub use account::*;
 pub use actor::Actor;
 pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
-pub use bayes::{BayesTable, TrainingSample};
+pub use bayes::{BayesModel, BayesTable, BayesTotals, TrainingSample};
 pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;
@@ -56,20 +61,28 @@ pub use delegates::Delegate;
 pub use directory::{
     AccountFilter, Directory, DirectoryOptions, PersonQuery, proxies::proxy_services,
 };
+pub use disclaimer::Disclaimer;
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
+pub use domain_limits::DomainLimits;
 pub use entry::{
     AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,
     GroupView, ResourceView, UserView,
 };
 pub use etrn::EtrnServer;
 pub use floating_address::FloatingAddresses;
+pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use machine::{
     BACKUP_FILE, RestoredCluster, init_cluster_from_backup, proposed_at, read_cluster_level,
 };
 pub use mail_limits::{MailLimitViolations, MailLimits};
+pub use mailing_list::{
+    GroupFolder, ListAddress, ListFunction, ListMember, MailingList, MemberStatus, PostingRule,
+    ReplyToMode, SubscriptionPolicy,
+};
 pub use networks::{NetworkGroup, network_group_names, parse_networks};
+pub use notice_translation::NoticeTranslation;
 pub use person::{Person, PersonView};
 pub use publication::Publication;
 pub use relay::{Relay, RelayDkim, RelayOAuth, RelayTls};

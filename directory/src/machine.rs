@@ -36,7 +36,7 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
 pub(crate) use backup::write_backup as write_copy;
 pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup};
-pub(crate) use bayes::read_bayes_table;
+pub(crate) use bayes::{read_bayes_table, read_bayes_totals};
 
 pub(crate) use validate::validate_account as check_account;
 
@@ -268,10 +268,12 @@ impl CommandContext<'_> {
             Change::PutDocument { space, key, value } => self.put_document(space, key, value),
             Change::IfUnchanged { account, changed } => self.check_unchanged(account, changed),
             Change::IfWatermark { source, watermark } => self.check_watermark(source, watermark),
+            Change::IfUsersAtMost { domain, max } => self.check_user_count(domain, max),
             Change::EditMembers { group, add, remove } => self.edit_members(group, &add, &remove),
             Change::SetPublished { account, published } => self.set_published(account, published),
             Change::PurgeExpired(before) => self.purge_expired(before, PURGE_BATCH_SIZE),
             Change::Train(samples) => self.train(samples),
+            Change::CountSpamMarkings { domain, added } => self.count_spam_markings(domain, added),
             Change::Audit(text) => {
                 self.audit(text);
                 Ok(())
@@ -374,8 +376,10 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::PutDocument { .. }
         | Change::SetPublished { .. }
         | Change::Train(_)
+        | Change::CountSpamMarkings { .. }
         | Change::IfUnchanged { .. }
         | Change::IfWatermark { .. }
+        | Change::IfUsersAtMost { .. }
         | Change::Audit(_)
         | Change::PutNode(_)
         | Change::PutStore(_)

@@ -11,8 +11,8 @@ use crate::{AccountId, Change, Document, DocumentSpace};
 pub struct MailLimits {
     /// Whether the user may exchange mail only with users of the same domain.
     pub own_domain_only: bool,
-    /// The maximum size of a message that the user may send, in bytes. `None` selects the global
-    /// limit. It does not apply to groups.
+    /// The maximum size of a message that the user may send, in bytes. `None` selects the limit of
+    /// the domain. It does not apply to groups.
     pub message_bytes: Option<u64>,
 }
 

@@ -267,9 +267,15 @@ pub fn resolve_setting(name: &str) -> Option<&'static SettingSpec> {
 pub(crate) fn required_level(change: &SettingChange) -> u32 {
     let Some(spec) = spec(&change.name) else { return 1 };
     let has_groups = change.value.as_ref().is_some_and(|value| value.contains('@'));
+    let is = |choice: &str| {
+        let value = change.value.as_deref().unwrap_or_default();
+        serde_json::from_str::<String>(value).is_ok_and(|value| value == choice)
+    };
     match spec.kind {
         // Releases before level 9 do not support network groups.
         SettingType::Networks { .. } if has_groups => spec.level.max(9),
+        // Releases before level 19 do not know these filter actions.
+        SettingType::Choice { .. } if is("hold") || is("remove") => spec.level.max(19),
         _ => spec.level,
     }
 }
@@ -376,7 +382,7 @@ impl SettingSpec {
 }
 
 /// The possible actions for a message with a restricted attachment.
-const ATTACHMENT_ACTIONS: &[&str] = &["refuse", "junk", "mark"];
+const ATTACHMENT_ACTIONS: &[&str] = &["refuse", "hold", "remove", "junk", "mark"];
 
 const fn integer(min: u64, max: u64) -> SettingType {
     SettingType::Integer { min, max }
@@ -394,10 +400,58 @@ settings! {
     /// never count against the client's IP address.
     SMTP_TRUSTED_NETWORKS = "smtp.trusted_networks", SettingType::Networks { max: 4096 }, "\"\"", since 7;
     /// Action for mail that fails DMARC when the sender's domain requests rejection or quarantine:
-    /// `domain` follows the domain's policy, `junk` at most delivers the message to the Junk
-    /// folder, and `nothing` only counts the failure. Bounces and signed mailing list messages are
-    /// never rejected for this reason.
-    FILTER_DMARC_POLICY = "filter.policy" alias "filter.dmarc", SettingType::Choice { of: &["domain", "junk", "nothing"] }, "\"domain\"", since 9;
+    /// `domain` follows the domain's policy, `hold` holds the message in the quarantine, `junk` at
+    /// most delivers it to the Junk folder, and `nothing` only counts the failure. Bounces and
+    /// signed mailing list messages are never rejected for this reason.
+    FILTER_DMARC_POLICY = "filter.policy" alias "filter.dmarc", SettingType::Choice { of: &["domain", "hold", "junk", "nothing"] }, "\"domain\"", since 9;
+    /// Action for mail that fails SPF (`-all`) and has no valid DKIM signature of its From domain:
+    /// `score` only adds to the spam score, `junk` delivers the message to the Junk folder, `hold`
+    /// holds it in the quarantine, and `refuse` rejects it.
+    FILTER_SPF_FAIL = "filter.spf_fail", SettingType::Choice { of: &["score", "junk", "hold", "refuse"] }, "\"score\"", since 19;
+    /// Text that is added in square brackets to the subject of spam, such as `SPAM`. If empty, the
+    /// subject is not changed.
+    FILTER_SPAM_TAG = "filter.spam_subject_tag", SettingType::Text { max: 40 }, "\"\"", since 19;
+    /// Spam score at or above which the subject is tagged even if the message is not delivered to
+    /// the Junk folder. With 0, only spam that is delivered to the Junk folder is tagged.
+    FILTER_TAG_SCORE = "filter.tag_score", integer(0, 100), "0", since 19;
+    /// Whether mail from your own users and devices also gets a spam score for its content. Such
+    /// mail is rejected at `filter.reject_score`, but is never delivered to the Junk folder.
+    FILTER_SCORE_INTERNAL = "filter.score_internal_mail", SettingType::Bool, "false", since 19;
+    /// Whether mail from external senders is marked with a header field, which the webmail shows
+    /// above the message.
+    FILTER_MARK_EXTERNAL = "filter.mark_external", SettingType::Bool, "false", since 19;
+    /// Text that is added in square brackets to the subject of mail that is marked as external,
+    /// such as `EXTERNAL`. If empty, the subject is not changed.
+    FILTER_EXTERNAL_TAG = "filter.external_subject_tag", SettingType::Text { max: 40 }, "\"\"", since 19;
+    /// Comma-separated partner domains whose mail is not marked as external, provided that SPF or
+    /// DKIM authenticates the From domain. Subdomains are included.
+    FILTER_PARTNER_DOMAINS = "filter.partner_domains", SettingType::Hosts { max: 4096 }, "\"\"", since 19;
+    /// Seconds for which the SMTP greeting to external servers is delayed. A client that sends data
+    /// before the greeting is disconnected. 0 disables the delay. Submission is never delayed.
+    SMTP_GREETING_DELAY = "smtp.greeting_delay_seconds", integer(0, 60), "0", since 19;
+    /// Reverse DNS check of external servers: `exists` rejects a client whose IP address has no PTR
+    /// record, `confirmed` also requires that the name resolves to that address, and `off` disables
+    /// the check.
+    SMTP_REVERSE_DNS = "smtp.reverse_dns_check", SettingType::Choice { of: &["off", "exists", "confirmed"] }, "\"off\"", since 19;
+    /// Whether external mail is rejected if the domain of its envelope sender has no MX or address
+    /// record, or has a null MX record.
+    SMTP_REJECT_UNKNOWN_SENDER_DOMAIN = "smtp.reject_unknown_sender_domain", SettingType::Bool, "false", since 19;
+    /// Whether external mail is rejected if its envelope sender is in one of your own domains. Your
+    /// users must then authenticate to send mail.
+    SMTP_REJECT_LOCAL_SENDER = "smtp.reject_unauthenticated_local_sender", SettingType::Bool, "false", since 19;
+    /// Maximum number of messages that a node accepts from one external IP address per hour.
+    /// Further messages are deferred. 0 means unlimited.
+    SMTP_CLIENT_MESSAGES_HOURLY = "smtp.client_messages_hourly", integer(0, 1_000_000), "0", since 19;
+    /// Number of unknown recipients from one external IP address at which the address is blocked
+    /// for the rest of the hour (directory harvest protection).
+    SMTP_MAX_UNKNOWN_RECIPIENTS = "smtp.max_unknown_recipients", integer(1, 100_000), "100", since 19;
+    /// Comma-separated networks that are exempt from the greeting delay, the reverse DNS check, the
+    /// sender checks and the hourly message limit. Private, trusted and relay networks are always
+    /// exempt.
+    SMTP_EXEMPT_NETWORKS = "smtp.exempt_networks", SettingType::Networks { max: 4096 }, "\"\"", since 19;
+    /// Whether the Received header field omits the name and IP address of clients in
+    /// `smtp.relay_networks`.
+    SMTP_HIDE_RELAY_CLIENTS = "smtp.hide_relay_clients", SettingType::Bool, "false", since 19;
     /// Spam score at or above which external mail is delivered to the Junk folder. 0 disables this
     /// action.
     FILTER_JUNK_SCORE = "filter.junk_points" alias "filter.junk_score", integer(0, 100), "6", since 9;
@@ -417,12 +471,21 @@ settings! {
     /// `spamd://host:783` for SpamAssassin. If empty, none is used.
     FILTER_EXTERNAL_SCORER = "filter.rater" alias "filter.external", SettingType::Text { max: 512 }, "\"\"", since 9;
     /// Comma-separated antivirus scanners: `clamd://host:3310` (ClamAV), `icap://host:1344/service`
-    /// or `milter://host:7357`. The first scanner that responds decides. If empty, mail is not
-    /// scanned for viruses.
+    /// or `milter://host:7357`. The first scanner that responds decides. If empty, no external
+    /// scanner is used.
     FILTER_SCANNERS = "filter.scanners", SettingType::Text { max: 2048 }, "\"\"", since 9;
     /// Minutes that mail waits for an unresponsive antivirus scanner. After this timeout, the mail
     /// is delivered and marked as not scanned. With 0, mail waits until a scanner responds.
     FILTER_SCANNER_TIMEOUT = "filter.scanner_patience_minutes" alias "filter.scanner_timeout_minutes", integer(0, 10_080), "30", since 9;
+    /// Whether each node scans mail with the built-in ClamAV, in addition to `filter.scanners`. Every
+    /// node needs 4 GiB of memory. Scanning starts after the first download of the signatures.
+    ANTIVIRUS_ENABLED = "antivirus.enabled", SettingType::Bool, "false", since 19;
+    /// HTTP or HTTPS URL of a private mirror of the ClamAV signatures. The URL of a single signature
+    /// file, such as `https://host/own.ndb`, replaces the official signatures with that file. If
+    /// empty, the signatures are downloaded from `database.clamav.net`.
+    ANTIVIRUS_MIRROR = "antivirus.mirror", SettingType::Text { max: 512 }, "\"\"", since 19;
+    /// Hours between checks for new ClamAV signatures.
+    ANTIVIRUS_UPDATE_HOURS = "antivirus.update_hours", integer(1, 24), "2", since 19;
     /// Action for mail with an executable or script attached, including inside archives.
     ATTACHMENTS_EXECUTABLES = "attachments.programs" alias "attachments.executables", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"refuse\"", since 9;
     /// Action for mail with Office files that contain macros.
@@ -434,6 +497,10 @@ settings! {
     ATTACHMENTS_UNCHECKED = "attachments.unchecked", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
     /// Action for mail with HTML attachments, which are often used for phishing.
     ATTACHMENTS_HTML = "attachments.pages" alias "attachments.html", SettingType::Choice { of: ATTACHMENT_ACTIONS }, "\"junk\"", since 9;
+    /// Whether an infected attachment of external mail is replaced with a notice, so that the rest
+    /// of the message is delivered. The result is scanned again and is delivered only if it is
+    /// clean.
+    ATTACHMENTS_REMOVE_INFECTED = "attachments.remove_infected", SettingType::Bool, "false", since 19;
     /// Whether mail from your own users is also rejected if it has an executable or script
     /// attached.
     ATTACHMENTS_CHECK_SENT = "attachments.check_sent", SettingType::Bool, "true", since 9;
@@ -441,6 +508,20 @@ settings! {
     /// covers mail that is verified as coming from them, and mail sent to the local addresses in
     /// the list, including groups.
     ATTACHMENTS_EXEMPT = "attachments.exempt", SettingType::Text { max: 4096 }, "\"\"", since 9;
+    /// Whether mail that reaches `filter.reject_score` is held in the quarantine instead of being
+    /// rejected.
+    QUARANTINE_SPAM = "quarantine.spam", SettingType::Bool, "false", since 18;
+    /// Whether external mail with a virus is held in the quarantine instead of being rejected. Only
+    /// administrators can preview or release it.
+    QUARANTINE_VIRUSES = "quarantine.viruses", SettingType::Bool, "false", since 18;
+    /// The held mail that users may preview, release and delete themselves: `none`, `spam` (held
+    /// for its spam score, DMARC or SPF) or `all` (everything except viruses).
+    QUARANTINE_USER_RELEASE = "quarantine.user_release", SettingType::Choice { of: &["none", "spam", "all"] }, "\"spam\"", since 18;
+    /// Hours between the digests that list newly held mail for each mailbox. 0 disables the
+    /// digests.
+    QUARANTINE_DIGEST_HOURS = "quarantine.digest_hours", integer(0, 168), "24", since 18;
+    /// Days after which held mail is deleted from the quarantine.
+    QUARANTINE_RETENTION_DAYS = "quarantine.retention_days", integer(1, 30), "30", since 18;
     /// Comma-separated networks of devices and applications that may relay mail to external
     /// recipients without authentication, such as scanners and telephone systems.
     SMTP_SENDING_NETWORKS = "smtp.sending_networks" alias "smtp.relay_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
@@ -480,7 +561,7 @@ settings! {
     PROXY_PROTOCOL_NETWORKS = "proxy.protocol_networks", SettingType::Networks { max: 4096 }, "\"\"", since 16;
     /// Comma-separated services on which `proxy.protocol_networks` send the PROXY protocol. The
     /// default is every client service except `admin`.
-    PROXY_PROTOCOL_SERVICES = "proxy.protocol_services", SettingType::Text { max: 512 }, "\"smtp, submission, submissions, imap, imaps, pop3, pop3s, sieve, ldap, ldaps, http, https\"", since 16;
+    PROXY_PROTOCOL_SERVICES = "proxy.protocol_services", SettingType::Text { max: 512 }, "\"smtp, submission, submissions, imap, imaps, pop3, pop3s, sieve, ldap, ldaps, nntp, nntps, http, https\"", since 16;
     /// Comma-separated addresses of HTTP reverse proxies whose X-Forwarded-For header is trusted.
     /// List only proxies, because they can claim any client address.
     PROXY_FORWARDED_NETWORKS = "proxy.forwarded_networks", SettingType::Networks { max: 4096 }, "\"\"", since 16;
@@ -634,6 +715,9 @@ settings! {
     /// Let ActiveSync clients synchronise even if they do not apply the required PIN or encryption
     /// (non-provisionable devices). Outlook for Windows is such a client.
     ACTIVESYNC_ALLOW_NON_PROVISIONABLE = "activesync.policy.allow_non_provisionable", SettingType::Bool, "false", since 17;
+    /// Serve public mail folders as newsgroups over NNTP. The nodes listen on the NNTP ports only
+    /// while this is enabled.
+    NNTP_ENABLED = "nntp.enabled", SettingType::Bool, "false", since 24;
     /// Publish the free/busy times of users at an Internet free/busy URL, which Outlook reads
     /// without signing in.
     FREE_BUSY_PUBLISH = "calendar.publish_free_busy", SettingType::Bool, "false", since 17;
@@ -670,6 +754,24 @@ settings! {
     /// Hours for which delivery of a queued message is retried before the sender receives a bounce
     /// (NDR).
     QUEUE_LIFETIME_HOURS = "queue.give_up_hours" alias "queue.lifetime_hours", integer(1, 720), "120";
+    /// Minimum minutes between two delivery attempts. The intervals are 1, 5, 15, 30, 60, 120 and
+    /// then 240 minutes, and those below this value are raised to it.
+    QUEUE_MIN_RETRY_MINUTES = "queue.min_retry_minutes", integer(1, 240), "1", since 23;
+    /// Maximum minutes between two delivery attempts. It takes precedence over
+    /// `queue.min_retry_minutes`. Set both to the same value for a fixed retry interval.
+    QUEUE_MAX_RETRY_MINUTES = "queue.max_retry_minutes", integer(1, 240), "240", since 23;
+    /// Maximum number of concurrent outbound SMTP connections of one node.
+    QUEUE_MAX_CONNECTIONS = "queue.max_connections", integer(1, 256), "32", since 23;
+    /// Maximum number of concurrent outbound SMTP connections of one node for one recipient domain.
+    QUEUE_MAX_CONNECTIONS_PER_DOMAIN = "queue.max_connections_per_domain", integer(1, 32), "4", since 23;
+    /// Whether the files in `winmail.dat` (TNEF) become ordinary attachments when a message is
+    /// delivered to a mailbox. Signed and encrypted messages are never changed.
+    ATTACHMENTS_UNPACK_TNEF = "attachments.unpack_tnef", SettingType::Bool, "false", since 23;
+    /// Whether uuencoded files in the text of a message become ordinary attachments when it is
+    /// delivered to a mailbox. Signed and encrypted messages are never changed.
+    ATTACHMENTS_UNPACK_UUENCODE = "attachments.unpack_uuencode", SettingType::Bool, "false", since 23;
+    /// Whether the SMTP, IMAP and POP3 greetings name the product.
+    GREETING_PRODUCT_NAME = "sessions.product_name_in_greeting", SettingType::Bool, "true", since 23;
     /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.
     /// New users receive this value as their own quota.
     QUOTA_BYTES = "mailbox.quota_bytes", integer(0, 1 << 50), "0";

@@ -1,5 +1,6 @@
 //! Named time ranges, such as `office` for `Mon-Fri 08:00-18:00`.
 
+use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{Change, Directory, Document, DocumentSpace, NetworkGroup, UnreadableDocument};
@@ -33,6 +34,19 @@ pub struct LocalTime {
     pub minute: u32,
     /// Days since Monday.
     pub weekday: u32,
+}
+
+impl LocalTime {
+    /// Converts a timestamp to the local time of this machine.
+    pub fn from_timestamp(at: Timestamp) -> Option<Self> {
+        let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
+        let at = jiff::tz::TimeZone::system().to_datetime(at);
+        let date = (i32::from(at.year()), at.month().unsigned_abs(), at.day().unsigned_abs());
+        let minute =
+            u32::from(at.hour().unsigned_abs()) * 60 + u32::from(at.minute().unsigned_abs());
+        let weekday = u32::from(at.weekday().to_monday_zero_offset().unsigned_abs());
+        Some(Self { date, minute, weekday })
+    }
 }
 
 /// A parsed schedule of weekly recurring intervals and absolute date intervals.
@@ -229,6 +243,13 @@ impl TimeRange {
 impl Directory {
     pub fn time_range(&self, name: &str) -> Result<Option<TimeRange>, UnreadableDocument> {
         self.get(name.to_lowercase())
+    }
+
+    /// Returns whether `at` is within the named time range, in the local time of this machine.
+    /// Returns `None` if the range is missing or unreadable.
+    pub fn time_range_contains(&self, name: &str, at: Timestamp) -> Option<bool> {
+        let schedule = TimeSchedule::parse(&self.time_range(name).ok()??.times).ok()?;
+        Some(schedule.contains(LocalTime::from_timestamp(at)?))
     }
 
     /// Returns all time ranges, sorted by name.

@@ -50,6 +50,7 @@ pub const APP_PASSWORD_SERVICES: &[Service] = &[
     Service::Dav,
     Service::Jmap,
     Service::ActiveSync,
+    Service::Nntp,
 ];
 
 /// The stored form of an app password.
@@ -213,8 +214,8 @@ impl AuthContext {
         let known = |word: &String| APP_PASSWORD_SERVICES.iter().any(|one| one.keyword() == word);
         if !services.iter().all(known) {
             return Err(invalid(
-                "the service of an app password must be imap, pop3, smtp, ldap, http, dav, jmap \
-                 or activesync",
+                "the service of an app password must be imap, pop3, smtp, ldap, http, dav, jmap, \
+                 activesync or nntp",
             ));
         }
         if self.app_documents(account).len() >= MAX_PER_ACCOUNT {

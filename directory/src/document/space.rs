@@ -157,6 +157,36 @@ document_spaces! {
     DeviceWipe: "device wipe", "remote wipe request", 17, Account;
     /// The ActiveSync options of one user. Key: account.
     DeviceUser: "device user", "user's ActiveSync setting", 17, Account;
+    /// A domain's [`crate::Disclaimer`]. Key: domain.
+    Disclaimer: "disclaimer", "disclaimer", 20, Nothing;
+    /// An uploaded [`crate::NoticeTranslation`]. Key: language tag.
+    NoticeTranslation: "notice translation", "notice translation", 20, Nothing;
+    /// The scores of the built-in spam rules and of the DNS block lists. Key: the nil UUID.
+    SpamScoring: "spam scoring", "spam score configuration", 19, Nothing;
+    /// The newsgroup name and options of a public mail folder. Key: owner, then folder id (8
+    /// bytes).
+    Newsgroup: "newsgroup", "newsgroup", 24, Account;
+    /// Mailboxes at a provider from which mail is collected. Key: entry id.
+    CollectionAccount: "collection account", "collection account", 22, Nothing;
+    /// The result of the last run of a collection account. Key: entry id.
+    CollectionResult: "collection result", "collection result", 22, Nothing;
+    /// The messages that remain in a provider's mailbox. Key: entry id, then a hash of the
+    /// message's unique id, 16 bytes each.
+    CollectionLedger: "collection ledger", "collection ledger entry", 22, Nothing;
+    /// A domain's [`crate::DomainLimits`]. Key: domain.
+    DomainLimits: "domain limits", "domain limit", 25, Nothing;
+    /// The proxy for outgoing requests ([`crate::HttpProxyConfig`]). Key: the nil UUID.
+    HttpProxy: "http proxy", "proxy server configuration", 25, Nothing;
+    /// The hold and the sending window for outbound mail. Key: the nil UUID.
+    OutboundPolicy: "outbound policy", "outbound mail policy", 23, Nothing;
+    /// When mail is forwarded to the other server of a split domain. Key: domain.
+    ForwardingPolicy: "forwarding policy", "split-domain forwarding policy", 23, Nothing;
+    /// The options that make a group a [`crate::MailingList`]. Key: account.
+    MailingList: "mailing list", "mailing list configuration", 21, Account;
+    /// A [`crate::ListMember`]. Key: account id, then a hash of the address, 16 bytes each.
+    ListMember: "mailing list member", "mailing list member", 21, Account;
+    /// The public folder that receives a group's mail ([`crate::GroupFolder`]). Key: account.
+    GroupFolder: "group folder", "public folder assignment", 21, Account;
 }
 
 impl DocumentSpace {
@@ -174,7 +204,8 @@ impl DocumentSpace {
     /// Returns whether clients write these documents in normal operation. Such writes are frequent,
     /// so they cause neither an audit entry nor a [`crate::DirectoryUpdate`].
     pub(crate) const fn is_client_state(self) -> bool {
-        matches!(self, Self::Device | Self::DeviceSyncState)
+        matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
+            || matches!(self, Self::CollectionResult | Self::CollectionLedger)
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own

@@ -30,6 +30,10 @@ impl Index {
         sender: Option<AccountId>,
         targets: &mut Vec<DeliveryTarget>,
     ) -> Result<MailLimitViolations, UnreadableDocument> {
+        // Mail is deferred while the size limit of the sender's domain is unreadable.
+        if let Some(sender) = sender.and_then(|id| self.view(id)) {
+            self.get::<crate::DomainLimits>(sender.domain)?;
+        }
         let mut limited = MailLimitViolations::default();
         if self.documents.get(&DocumentSpace::MailLimits).is_none_or(|all| all.is_empty()) {
             return Ok(limited);

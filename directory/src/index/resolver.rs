@@ -205,6 +205,11 @@ impl<'a> Resolver<'a> {
         if self.deliver(&name) {
             return;
         }
+        if self.index.list_local_part(domain, &name.1).is_some() {
+            self.trace(&address, "service address of a mailing list".into());
+            self.add(DeliveryTarget::Remote(address));
+            return;
+        }
         if let Some(base) = self.index.known_base(domain, &name.1) {
             let separator = self.index.configuration.text(crate::key::SUBADDRESS_SEPARATOR);
             let base = base.to_owned();

@@ -1,7 +1,7 @@
 //! Stores Bayes token counts in rows of [`BUCKETS_PER_ROW`] buckets, so that training writes only
 //! the rows that it changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map::Entry};
 
 use posthouse_cluster::MachineError;
 use rusqlite::{Connection, OptionalExtension, params};
@@ -10,7 +10,7 @@ use super::{
     context::{CommandContext, CommandResult},
     rows,
 };
-use crate::{BayesTable, ChangeRefusedError, DomainId, TrainingSample};
+use crate::{BayesModel, BayesTable, BayesTotals, ChangeRefusedError, DomainId, TrainingSample};
 
 /// The number of buckets in a row. Each takes four bytes.
 const BUCKETS_PER_ROW: u32 = 1_024;
@@ -18,29 +18,87 @@ const BUCKETS_PER_ROW: u32 = 1_024;
 const MAX_MESSAGES: i64 = 20_000;
 /// Surplus message records are pruned once per this many trained messages.
 const PRUNE_INTERVAL: i64 = 256;
+/// The table that counts the messages that users have marked.
+const MARKINGS: &str = "spam_marking";
+
+/// Returns the name of the table that holds a model's message counts. The tables for its buckets
+/// and its trained messages have the suffixes `_row` and `_message`.
+const fn table_name(model: BayesModel) -> &'static str {
+    match model {
+        BayesModel::V1 => "learnt",
+        BayesModel::V2 => "bayes",
+    }
+}
 
 impl CommandContext<'_> {
     /// Applies [`crate::Change::Train`].
     pub(super) fn train(&mut self, samples: Vec<TrainingSample>) -> CommandResult<()> {
         if samples.len() > TrainingSample::MAX
-            || samples.iter().any(|one| one.tokens.len() > TrainingSample::MAX_TOKENS)
+            || samples.iter().any(|one| one.tokens.len() > one.model().max_tokens())
         {
             return Err(
                 ChangeRefusedError::Invalid("the spam training batch is too large".into()).into()
             );
         }
-        samples.iter().try_for_each(|sample| self.train_sample(sample))
+        for run in samples.chunk_by(|a, b| (a.domain, a.model()) == (b.domain, b.model())) {
+            let Some(first) = run.first() else { continue };
+            if rows::domain(self.db, first.domain)?.is_some() {
+                let mut update = TableUpdate::begin(self.db, first.domain, first.model())?;
+                run.iter().try_for_each(|sample| update.train(sample))?;
+                update.write()?;
+            }
+        }
+        Ok(())
     }
 
-    fn train_sample(&mut self, sample: &TrainingSample) -> CommandResult<()> {
-        let domain = sample.domain.0.as_bytes();
-        if rows::domain(self.db, sample.domain)?.is_none() {
-            return Ok(());
+    /// Applies [`crate::Change::CountSpamMarkings`].
+    pub(super) fn count_spam_markings(
+        &self,
+        domain: DomainId,
+        added: [u32; 2],
+    ) -> CommandResult<()> {
+        if rows::domain(self.db, domain)?.is_some() {
+            let [ham, spam] = read_totals(self.db, MARKINGS, domain)?.unwrap_or_default();
+            let totals = [ham.saturating_add(added[0]), spam.saturating_add(added[1])];
+            write_totals(self.db, MARKINGS, domain, totals)?;
         }
-        let sql = "select sequence, class from learnt_message where domain = ? and message = ?";
-        let known: Option<(i64, i64)> = self
-            .db
-            .prepare_cached(sql)?
+        Ok(())
+    }
+
+    /// Deletes the Bayes statistics of a domain that is being removed.
+    pub(super) fn delete_bayes_table(&self, domain: DomainId) -> CommandResult<()> {
+        let of_model = |name| ["", "_row", "_message"].map(|suffix| format!("{name}{suffix}"));
+        let tables = BayesModel::ALL.map(table_name).into_iter().flat_map(of_model);
+        for table in tables.chain([MARKINGS.to_owned()]) {
+            self.db
+                .execute(&format!("delete from {table} where domain = ?"), [domain.0.as_bytes()])?;
+        }
+        Ok(())
+    }
+}
+
+/// Pending changes to one table. A sample touches most rows, so consecutive samples share the rows
+/// in memory, and each row is written once.
+struct TableUpdate<'a> {
+    db: &'a Connection,
+    domain: DomainId,
+    model: BayesModel,
+    messages: [u32; 2],
+    rows: BTreeMap<u32, Vec<u8>>,
+}
+
+impl<'a> TableUpdate<'a> {
+    fn begin(db: &'a Connection, domain: DomainId, model: BayesModel) -> rusqlite::Result<Self> {
+        let messages = read_totals(db, table_name(model), domain)?.unwrap_or_default();
+        Ok(Self { db, domain, model, messages, rows: BTreeMap::new() })
+    }
+
+    fn train(&mut self, sample: &TrainingSample) -> rusqlite::Result<()> {
+        let (db, domain, table) = (self.db, sample.domain.0.as_bytes(), table_name(self.model));
+        let sql =
+            format!("select sequence, class from {table}_message where domain = ? and message = ?");
+        let known: Option<(i64, i64)> = db
+            .prepare_cached(&sql)?
             .query_row(params![domain, sample.message], |row| Ok((row.get(0)?, row.get(1)?)))
             .optional()?;
         let class = i64::from(sample.version) * 2 + i64::from(sample.is_spam);
@@ -53,92 +111,79 @@ impl CommandContext<'_> {
             if before / 2 == class / 2 {
                 self.update_counts(sample, usize::from(before % 2 == 1), false)?;
             }
-            self.db.execute("delete from learnt_message where sequence = ?", [sequence])?;
+            db.execute(&format!("delete from {table}_message where sequence = ?"), [sequence])?;
         }
         self.update_counts(sample, usize::from(sample.is_spam), true)?;
-        let sql = "insert into learnt_message (domain, message, class) values (?, ?, ?)";
-        self.db.prepare_cached(sql)?.execute(params![domain, sample.message, class])?;
-        if self.db.last_insert_rowid() % PRUNE_INTERVAL == 0 {
-            let sql = "delete from learnt_message where domain = ?1 and sequence <= (
-                select sequence from learnt_message where domain = ?1
-                order by sequence desc limit 1 offset ?2)";
-            self.db.prepare_cached(sql)?.execute(params![domain, MAX_MESSAGES])?;
+        let sql = format!("insert into {table}_message (domain, message, class) values (?, ?, ?)");
+        db.prepare_cached(&sql)?.execute(params![domain, sample.message, class])?;
+        if db.last_insert_rowid() % PRUNE_INTERVAL == 0 {
+            let sql = format!(
+                "delete from {table}_message where domain = ?1 and sequence <= (
+                select sequence from {table}_message where domain = ?1
+                order by sequence desc limit 1 offset ?2)"
+            );
+            db.prepare_cached(&sql)?.execute(params![domain, MAX_MESSAGES])?;
         }
         Ok(())
     }
 
     /// Adds a sample to the counts of `class`, or subtracts it.
     fn update_counts(
-        &self,
+        &mut self,
         sample: &TrainingSample,
         class: usize,
         increment: bool,
-    ) -> CommandResult<()> {
-        let domain = sample.domain.0.as_bytes();
-        let mut by_row: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    ) -> rusqlite::Result<()> {
         let mut tokens = sample.tokens.clone();
         tokens.sort_unstable();
         tokens.dedup();
-        for token in tokens.into_iter().filter(|token| (*token as usize) < BayesTable::BUCKETS) {
-            by_row.entry(token / BUCKETS_PER_ROW).or_default().push(token % BUCKETS_PER_ROW);
+        tokens.retain(|token| (*token as usize) < self.model.buckets());
+        let mut is_full = false;
+        for token in &tokens {
+            let counts = self.row(token / BUCKETS_PER_ROW)?;
+            is_full |= get_count(counts, token % BUCKETS_PER_ROW, class) == u16::MAX;
         }
-        let mut rows = Vec::with_capacity(by_row.len());
-        for (row, buckets) in by_row {
-            rows.push((row, buckets, read_row(self.db, domain, row)?));
+        if increment && is_full {
+            self.halve_counts()?;
         }
-        let is_full = |(_, buckets, counts): &(u32, Vec<u32>, Vec<u8>)| {
-            buckets.iter().any(|bucket| get_count(counts, *bucket, class) == u16::MAX)
-        };
-        if increment && rows.iter().any(is_full) {
-            self.halve_counts(domain)?;
-            for (row, _, counts) in &mut rows {
-                *counts = read_row(self.db, domain, *row)?;
-            }
+        for token in tokens {
+            let (counts, bucket) = (self.row(token / BUCKETS_PER_ROW)?, token % BUCKETS_PER_ROW);
+            let count = get_count(counts, bucket, class);
+            let changed = if increment { count.saturating_add(1) } else { count.saturating_sub(1) };
+            set_count(counts, bucket, class, changed);
         }
-        for (row, buckets, mut counts) in rows {
-            for bucket in buckets {
-                let count = get_count(&counts, bucket, class);
-                let changed =
-                    if increment { count.saturating_add(1) } else { count.saturating_sub(1) };
-                set_count(&mut counts, bucket, class, changed);
-            }
-            write_row(self.db, domain, row, &counts)?;
-        }
-        let [mut ham, mut spam] = read_message_counts(self.db, domain)?.unwrap_or_default();
-        let count = if class == 0 { &mut ham } else { &mut spam };
+        let [ham, spam] = &mut self.messages;
+        let count = if class == 0 { ham } else { spam };
         *count = if increment { count.saturating_add(1) } else { count.saturating_sub(1) };
-        self.write_message_counts(domain, [ham, spam])
-    }
-
-    fn write_message_counts(&self, domain: &[u8], [ham, spam]: [u32; 2]) -> CommandResult<()> {
-        let sql = "insert into learnt (domain, good, spam) values (?, ?, ?)
-                   on conflict (domain) do update set good = excluded.good, spam = excluded.spam";
-        self.db.prepare_cached(sql)?.execute(params![domain, ham, spam])?;
         Ok(())
     }
 
-    fn halve_counts(&self, domain: &[u8]) -> CommandResult<()> {
-        for row in 0..BayesTable::BUCKETS as u32 / BUCKETS_PER_ROW {
-            let mut counts = read_row(self.db, domain, row)?;
+    fn halve_counts(&mut self) -> rusqlite::Result<()> {
+        for row in 0..self.model.buckets() as u32 / BUCKETS_PER_ROW {
+            let counts = self.row(row)?;
             for bucket in 0..BUCKETS_PER_ROW {
                 for at in [0, 1] {
-                    let count = get_count(&counts, bucket, at);
-                    set_count(&mut counts, bucket, at, count / 2);
+                    let count = get_count(counts, bucket, at);
+                    set_count(counts, bucket, at, count / 2);
                 }
             }
-            write_row(self.db, domain, row, &counts)?;
         }
-        let all = read_message_counts(self.db, domain)?.unwrap_or_default();
-        self.write_message_counts(domain, all.map(|count| count / 2))
+        self.messages = self.messages.map(|count| count / 2);
+        Ok(())
     }
 
-    /// Deletes the Bayes statistics of a domain that is being removed.
-    pub(super) fn delete_bayes_table(&self, domain: DomainId) -> CommandResult<()> {
-        for table in ["learnt", "learnt_row", "learnt_message"] {
-            self.db
-                .execute(&format!("delete from {table} where domain = ?"), [domain.0.as_bytes()])?;
+    fn row(&mut self, row: u32) -> rusqlite::Result<&mut Vec<u8>> {
+        Ok(match self.rows.entry(row) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(read_row(self.db, self.domain, self.model, row)?),
+        })
+    }
+
+    fn write(self) -> rusqlite::Result<()> {
+        for (row, counts) in &self.rows {
+            write_row(self.db, self.domain, self.model, *row, counts)?;
         }
-        Ok(())
+        write_totals(self.db, table_name(self.model), self.domain, self.messages)
     }
 }
 
@@ -158,39 +203,82 @@ fn set_count(counts: &mut [u8], bucket: u32, class: usize, count: u16) {
     }
 }
 
-fn read_row(db: &Connection, domain: &[u8], row: u32) -> rusqlite::Result<Vec<u8>> {
-    let sql = "select counts from learnt_row where domain = ? and row = ?";
-    let known = db.prepare_cached(sql)?.query_row(params![domain, row], |row| row.get(0));
+fn read_row(
+    db: &Connection,
+    domain: DomainId,
+    model: BayesModel,
+    row: u32,
+) -> rusqlite::Result<Vec<u8>> {
+    let sql = format!("select counts from {}_row where domain = ? and row = ?", table_name(model));
+    let known =
+        db.prepare_cached(&sql)?.query_row(params![domain.0.as_bytes(), row], |row| row.get(0));
     Ok(known.optional()?.unwrap_or_else(|| vec![0; BUCKETS_PER_ROW as usize * 4]))
 }
 
 pub(super) fn write_row(
     db: &Connection,
-    domain: &[u8],
+    domain: DomainId,
+    model: BayesModel,
     row: u32,
     counts: &[u8],
 ) -> rusqlite::Result<()> {
-    let sql = "insert into learnt_row (domain, row, counts) values (?, ?, ?)
-               on conflict (domain, row) do update set counts = excluded.counts";
-    db.prepare_cached(sql)?.execute(params![domain, row, counts])?;
+    let sql = format!(
+        "insert into {}_row (domain, row, counts) values (?, ?, ?)
+         on conflict (domain, row) do update set counts = excluded.counts",
+        table_name(model)
+    );
+    db.prepare_cached(&sql)?.execute(params![domain.0.as_bytes(), row, counts])?;
     Ok(())
 }
 
-fn read_message_counts(db: &Connection, domain: &[u8]) -> rusqlite::Result<Option<[u32; 2]>> {
-    db.prepare_cached("select good, spam from learnt where domain = ?")?
-        .query_row([domain], |row| Ok([row.get(0)?, row.get(1)?]))
+fn read_totals(
+    db: &Connection,
+    table: &str,
+    domain: DomainId,
+) -> rusqlite::Result<Option<[u32; 2]>> {
+    db.prepare_cached(&format!("select good, spam from {table} where domain = ?"))?
+        .query_row([domain.0.as_bytes()], |row| Ok([row.get(0)?, row.get(1)?]))
         .optional()
 }
 
-/// Reads the complete Bayes statistics of a domain.
+fn write_totals(
+    db: &Connection,
+    table: &str,
+    domain: DomainId,
+    [ham, spam]: [u32; 2],
+) -> rusqlite::Result<()> {
+    let sql = format!(
+        "insert into {table} (domain, good, spam) values (?, ?, ?)
+         on conflict (domain) do update set good = excluded.good, spam = excluded.spam"
+    );
+    db.prepare_cached(&sql)?.execute(params![domain.0.as_bytes(), ham, spam])?;
+    Ok(())
+}
+
+/// Reads the training totals of a domain.
+pub(crate) fn read_bayes_totals(
+    db: &Connection,
+    domain: DomainId,
+) -> Result<BayesTotals, MachineError> {
+    let read = |table| read_totals(db, table, domain).map(Option::unwrap_or_default);
+    Ok(BayesTotals {
+        v1: read(table_name(BayesModel::V1))?,
+        v2: read(table_name(BayesModel::V2))?,
+        marked: read(MARKINGS)?,
+    })
+}
+
+/// Reads a domain's complete table for a model.
 pub(crate) fn read_bayes_table(
     db: &Connection,
     domain: DomainId,
+    model: BayesModel,
 ) -> Result<Option<BayesTable>, MachineError> {
-    let key = domain.0.as_bytes();
-    let Some(messages) = read_message_counts(db, key)? else { return Ok(None) };
-    let mut table = BayesTable { messages, ..BayesTable::default() };
-    let mut statement = db.prepare_cached("select row, counts from learnt_row where domain = ?")?;
+    let (key, name) = (domain.0.as_bytes(), table_name(model));
+    let Some(messages) = read_totals(db, name, domain)? else { return Ok(None) };
+    let mut table = BayesTable { messages, ..BayesTable::empty(model) };
+    let mut statement =
+        db.prepare_cached(&format!("select row, counts from {name}_row where domain = ?"))?;
     let mut rows = statement.query([key])?;
     while let Some(row) = rows.next()? {
         let (number, counts) =

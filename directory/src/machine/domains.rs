@@ -92,6 +92,19 @@ impl CommandContext<'_> {
         Ok(())
     }
 
+    /// Applies [`crate::Change::IfUsersAtMost`].
+    pub(super) fn check_user_count(&self, id: DomainId, max: u32) -> CommandResult<()> {
+        if rows::count_users(self.db, id)? <= i64::from(max) {
+            return Ok(());
+        }
+        let name = rows::domain(self.db, id)?.map(|domain| domain.name).unwrap_or_default();
+        let text = format!(
+            "the domain {name} has reached its user limit of {max}; remove a user, or ask a full \
+             administrator to raise the limit"
+        );
+        Err(ChangeRefusedError::Invalid(text).into())
+    }
+
     /// Applies [`crate::Change::RemoveDomain`].
     pub(super) fn remove_domain(&mut self, id: DomainId) -> CommandResult<()> {
         let Some(domain) = rows::domain(self.db, id)? else {
@@ -122,6 +135,8 @@ impl CommandContext<'_> {
         self.db.execute("delete from domain where id = ?", [id.0.as_bytes()])?;
         self.delete_bayes_table(id)?;
         self.drop_documents(|space| space == crate::DocumentSpace::Appearance, id.0.as_bytes())?;
+        self.drop_documents(|space| space == crate::DocumentSpace::Disclaimer, id.0.as_bytes())?;
+        self.drop_documents(|space| space == crate::DocumentSpace::DomainLimits, id.0.as_bytes())?;
         self.effect.domains = true;
         self.audit(format!("removed domain {}", domain.name));
         Ok(())

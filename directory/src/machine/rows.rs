@@ -26,6 +26,12 @@ fn kind_number(kind: &AccountKind) -> u8 {
     }
 }
 
+/// Returns the number of users in a domain.
+pub(crate) fn count_users(db: &Connection, domain: crate::DomainId) -> rusqlite::Result<i64> {
+    let sql = "select count(*) from account where domain = ? and kind = 1";
+    db.prepare_cached(sql)?.query_row([domain.0.as_bytes()], |row| row.get(0))
+}
+
 fn read_object<T: Row>(
     db: &Connection,
     table: &str,

@@ -109,6 +109,16 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     );
     create index learnt_message_domain on learnt_message (domain);
 "),
+    Migration::Compatible("
+    create table bayes (domain blob primary key, good integer not null, spam integer not null) without rowid;
+    create table bayes_row (domain blob, row integer, counts blob not null, primary key (domain, row));
+    create table bayes_message (
+        sequence integer primary key, domain blob not null, message blob not null, class integer not null,
+        unique (domain, message)
+    );
+    create index bayes_message_domain on bayes_message (domain);
+    create table spam_marking (domain blob primary key, good integer not null, spam integer not null) without rowid;
+"),
 ];
 
 /// Encodes an object with its version byte.

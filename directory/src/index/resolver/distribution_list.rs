@@ -2,7 +2,7 @@
 //! a resource goes to its managers.
 
 use super::{MAX_TARGETS, Resolver};
-use crate::{AccountId, AccountKindView, AccountView, ResourceView, index::Index};
+use crate::{AccountId, AccountKindView, AccountView, DeliveryTarget, ResourceView, index::Index};
 
 impl<'a> Resolver<'a> {
     pub(super) fn expand_distribution_list(
@@ -14,11 +14,20 @@ impl<'a> Resolver<'a> {
         if !self.enter_group(account.id) {
             return self.trace(address, format!("group {}, already visited", account.name));
         }
-        let members = account.members();
-        let count = members.len();
-        self.trace(address, format!("group {} ({count} members)", account.name));
-        let before = self.deliveries;
-        self.expand_members(members, depth + 1);
+        let (before, spooled) = (self.deliveries, self.index.spool_address(account));
+        if self.index.is_mailing_list(account.id) {
+            // The queue expands a mailing list after it has applied the posting rules.
+            self.trace(address, format!("mailing list {}", account.name));
+        } else {
+            let members = account.members();
+            let (count, folder) =
+                (members.len(), if spooled.is_some() { " and a public folder" } else { "" });
+            self.trace(address, format!("group {} ({count} members{folder})", account.name));
+            self.expand_members(members, depth + 1);
+        }
+        if let Some(spooled) = spooled {
+            self.add(DeliveryTarget::Remote(spooled));
+        }
         self.groups.insert((self.flags, account.id), self.deliveries > before);
     }
 

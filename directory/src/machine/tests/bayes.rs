@@ -1,6 +1,6 @@
 use crate::{
-    BayesTable, Change, ChangeRefusedError, DomainId, TrainingSample,
-    machine::{bayes::write_row, read_bayes_table},
+    BayesModel, BayesTotals, Change, ChangeRefusedError, DomainId, TrainingSample,
+    machine::{bayes::write_row, read_bayes_table, read_bayes_totals},
     testing::{DOMAIN, OTHER, TestDirectory},
 };
 
@@ -19,7 +19,8 @@ fn counts(
     domain: DomainId,
     bucket: usize,
 ) -> Option<([u32; 2], [u16; 2])> {
-    let table = read_bayes_table(fixture.machine.db.connection(), domain).unwrap()?;
+    let table =
+        read_bayes_table(fixture.machine.db.connection(), domain, BayesModel::V1).unwrap()?;
     Some((table.messages, table.counts[bucket]))
 }
 
@@ -33,8 +34,8 @@ fn message_counts_once_and_reclassification_undoes_training() {
         (sample(2, false, &[5]), ([2, 0], [2, 0])),
         (sample(1, true, &[5, 70_000]), ([1, 1], [1, 1])),
         // With another tokeniser version, the earlier training is not undone.
-        (TrainingSample { version: 2, ..sample(1, false, &[6]) }, ([2, 1], [1, 1])),
-        (sample(3, true, &[u32::MAX, BayesTable::BUCKETS as u32]), ([2, 2], [1, 1])),
+        (TrainingSample { version: 0, ..sample(1, false, &[6]) }, ([2, 1], [1, 1])),
+        (sample(3, true, &[u32::MAX, BayesModel::V1.buckets() as u32]), ([2, 2], [1, 1])),
     ] {
         fixture.run(Change::Train(vec![sample.clone()])).unwrap();
         assert_eq!(counts(&mut fixture, DOMAIN, 5), Some(want), "{sample:?}");
@@ -50,8 +51,29 @@ fn saturated_bucket_halves_all_counts() {
     fixture.run(Change::Train(vec![sample(1, true, &[7, 9])])).unwrap();
     let full = [u16::MAX.to_le_bytes(), u16::MAX.to_le_bytes()].concat().repeat(1_024);
     let db = fixture.machine.db.connection();
-    write_row(db, DOMAIN.0.as_bytes(), 0, &full).unwrap();
+    write_row(db, DOMAIN, BayesModel::V1, 0, &full).unwrap();
     fixture.run(Change::Train(vec![sample(2, true, &[7])])).unwrap();
     assert_eq!(counts(&mut fixture, DOMAIN, 7), Some(([0, 1], [32_767, 32_768])));
     assert_eq!(counts(&mut fixture, DOMAIN, 9), Some(([0, 1], [32_767, 32_767])));
+}
+
+#[test]
+fn second_model_has_its_own_counts_and_leaves_the_first_unchanged() {
+    let mut fixture = TestDirectory::new();
+    let v2 = |message, is_spam| TrainingSample {
+        version: 2,
+        ..sample(message, is_spam, &[5, 1_000_000])
+    };
+    let batch = Change::Train(vec![sample(1, true, &[5]), v2(1, true), v2(2, true), v2(1, false)]);
+    assert_eq!(batch.level(), 19);
+    fixture.run(batch).unwrap();
+    for _ in 0..2 {
+        fixture.run(Change::CountSpamMarkings { domain: DOMAIN, added: [1, 3] }).unwrap();
+    }
+    assert_eq!(counts(&mut fixture, DOMAIN, 5), Some(([0, 1], [0, 1])));
+    let db = fixture.machine.db.connection();
+    let table = read_bayes_table(db, DOMAIN, BayesModel::V2).unwrap().unwrap();
+    assert_eq!([table.counts[5], table.counts[1_000_000]], [[1, 1]; 2]);
+    let totals = BayesTotals { v1: [0, 1], v2: [1, 1], marked: [2, 6] };
+    assert_eq!(read_bayes_totals(db, DOMAIN).unwrap(), totals);
 }

@@ -1,0 +1,24 @@
+//! The disclaimer that is added to the mail of a domain's users.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Document, DocumentSpace, DomainId};
+
+/// A domain's disclaimer. Both templates can contain placeholders for directory fields. If one
+/// template is empty, it is derived from the other.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Disclaimer {
+    pub enabled: bool,
+    /// The template for `text/plain` parts.
+    pub text: String,
+    /// The template for `text/html` parts.
+    pub html: String,
+    /// Whether recipients in the local domains get the message without the disclaimer.
+    pub external_only: bool,
+}
+
+impl Document for Disclaimer {
+    const SPACE: DocumentSpace = DocumentSpace::Disclaimer;
+    type Key = DomainId;
+}
