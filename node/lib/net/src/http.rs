@@ -2,7 +2,7 @@
 //!
 //! The client resolves no names and follows no redirects, so it connects only to addresses that the
 //! caller has approved. The caller also chooses the trusted certificates and sets an overall
-//! timeout.
+//! timeout. If the process has an [`HttpProxy`], the client asks it for the same addresses.
 
 use std::{error::Error, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -19,12 +19,12 @@ use rustls_pki_types::{InvalidDnsNameError, ServerName};
 use tokio::{net::TcpStream, time::error::Elapsed};
 use tokio_rustls::TlsConnector;
 
-use crate::Stream;
+use crate::{Stream, http_proxy::HttpProxy};
 
 /// The reason why a request failed. The message is that of the cause, without context.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    /// No address accepted the TCP connection.
+    /// No address accepted the TCP connection, or the proxy opened no tunnel.
     #[error(transparent)]
     Connect(io::Error),
     #[error(transparent)]
@@ -61,7 +61,7 @@ impl HttpEndpoint<'_> {
         B: Body<Data = Bytes> + Send + 'static,
         B::Error: Into<Box<dyn Error + Send + Sync>>,
     {
-        let stream = with_timeout(self.connect_timeout, TcpStream::connect(self.addresses)).await?;
+        let stream = with_timeout(self.connect_timeout, connect(self.addresses)).await?;
         let stream = stream.map_err(HttpError::Connect)?;
         let stream: Box<dyn Stream> = match self.tls {
             Some(config) => {
@@ -69,9 +69,16 @@ impl HttpEndpoint<'_> {
                 let stream = TlsConnector::from(config).connect(name, stream).await;
                 Box::new(stream.map_err(HttpError::Tls)?)
             }
-            None => Box::new(stream),
+            None => stream,
         };
         Ok(handshake(stream).await?.send_request(request).await?)
+    }
+}
+
+async fn connect(addresses: &[SocketAddr]) -> io::Result<Box<dyn Stream>> {
+    match HttpProxy::for_server(addresses) {
+        Some(proxy) => proxy.connect(addresses).await,
+        None => Ok(Box::new(TcpStream::connect(addresses).await?)),
     }
 }
 

@@ -5,6 +5,7 @@
 pub mod dns;
 pub mod fetch;
 pub mod http;
+pub mod http_proxy;
 mod listener;
 pub mod oauth;
 pub mod percent;

@@ -81,10 +81,10 @@ impl HttpClient {
     }
 
     async fn connect(&self) -> Result<Box<dyn Stream>> {
-        let plain = net::connect(&self.host, self.port).await?;
+        let plain = net::connect_http(&self.host, self.port).await?;
         Ok(match self.secure {
             true => Box::new(net::start_tls(plain, &self.host, self.fingerprint.as_deref()).await?),
-            false => Box::new(plain),
+            false => plain,
         })
     }
 

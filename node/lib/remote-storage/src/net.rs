@@ -9,6 +9,7 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_net::{
     Stream,
+    http_proxy::HttpProxy,
     tls::{self, ServerCertificate},
 };
 use rustls::{
@@ -51,10 +52,26 @@ pub(crate) async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>> {
     }
 }
 
+/// Opens a connection for HTTP, through the proxy if one is configured for the server.
+pub(crate) async fn connect_http(host: &str, port: u16) -> Result<Box<dyn Stream>> {
+    let found = resolve(host, port).await?;
+    let Some(proxy) = HttpProxy::for_server(&found) else {
+        return Ok(Box::new(connect_to(host, port, found).await?));
+    };
+    let tunnel = timeout(CONNECT_TIMEOUT, proxy.connect(&found)).await;
+    tunnel.unwrap_or_else(|elapsed| Err(elapsed.into())).map_err(|error| {
+        StorageErrorKind::Unavailable
+            .error(format!("Cannot connect to {host} on port {port}: {error}"))
+    })
+}
+
 /// Opens a TCP connection to the first address that accepts it.
 pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
+    connect_to(host, port, resolve(host, port).await?).await
+}
+
+async fn connect_to(host: &str, port: u16, found: Vec<SocketAddr>) -> Result<TcpStream> {
     let mut reason = "the host has no IP address".to_owned();
-    let found = resolve(host, port).await?;
     let per_address = CONNECT_TIMEOUT / found.len().clamp(1, 4) as u32;
     for address in found.into_iter().take(8) {
         match timeout(per_address, TcpStream::connect(address)).await {
