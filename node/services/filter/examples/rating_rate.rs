@@ -1,122 +1,144 @@
-//! Measures the false positive and false negative rates of the spam score: `rating_rate FOLDER`.
-//! Directories with `spam-` in their path contain spam, and all others contain ham. Each `.txt` or
-//! `.eml` file is one message.
+//! Measures the false positive and false negative rates of the spam score:
+//! `rating_rate FOLDER [tuning|test]`. Directories with `spam-` in their path contain spam, and all
+//! others contain ham. Each `.txt` or `.eml` file is one message.
+//!
+//! A hash of the content assigns a third of the messages to the test part. `tuning`, the default,
+//! leaves them out: use it to choose weights and thresholds. `test` trains on both parts and
+//! reports on the test part only. No message is classified by a table that was trained on it.
 //!
 //! The senders of old mail cannot be authenticated and no DNSBL is queried, so only the content
 //! rules and the Bayes classifier are measured.
 
-use std::{collections::HashSet, fs, path::Path, time::Instant};
+use std::{collections::BTreeMap, fs, path::Path};
 
-use posthouse_directory::BayesTable;
+use posthouse_directory::{BayesModel, BayesTable};
 use posthouse_filter::{
-    bayes::{spam_probability, tokenize},
-    sender_auth::{AuthResult, ConnectionInfo, DmarcCheck, DmarcPolicy, SenderAuth, SpfCheck},
+    bayes::{MIN_HAM, MIN_SPAM, spam_probability, tokenize},
+    sender_auth::{AuthResult, ConnectionInfo, SenderAuth},
     spam_score::{JUNK_THRESHOLD, ScoreInputs, evaluate},
 };
 
+const SALT: &[u8; 32] = &[7; 32];
+const ROUNDS: u8 = 5;
+
 struct Sample {
+    hash: [u8; 32],
     is_spam: bool,
-    tokens: Vec<u32>,
     bytes: Vec<u8>,
+    /// The tokens for each of [`BayesModel::ALL`].
+    tokens: [Vec<u32>; 2],
 }
 
-fn read_corpus(folder: &Path, seen: &mut HashSet<blake3::Hash>, into: &mut Vec<Sample>) {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    for path in entries.map(|entry| entry.path()) {
+impl Sample {
+    fn is_test(&self) -> bool {
+        self.hash[0].is_multiple_of(3)
+    }
+
+    /// Returns whether the total spam score reaches the junk threshold.
+    fn is_junk(&self, probability: Option<f64>, spf: AuthResult) -> bool {
+        let connection = ConnectionInfo {
+            client: [192, 0, 2, 1].into(),
+            helo: "mx.sender.test",
+            host: "mail.example.test",
+            sender: "someone@sender.test",
+        };
+        let mut sender = SenderAuth::unknown();
+        sender.spf.outcome = spf;
+        let inputs = ScoreInputs { bayes_probability: probability, ..ScoreInputs::default() };
+        let hits = evaluate(&self.bytes, &connection, &sender, &inputs);
+        hits.iter().map(|hit| hit.points).sum::<i32>() >= JUNK_THRESHOLD
+    }
+}
+
+fn read_corpus(folder: &Path, into: &mut BTreeMap<[u8; 32], Sample>) {
+    for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
         if path.is_dir() {
-            read_corpus(&path, seen, into);
+            read_corpus(&path, into);
         } else if path.extension().is_some_and(|extension| extension == "txt" || extension == "eml")
-            && let Ok(bytes) = fs::read(&path)
-            && seen.insert(blake3::hash(&bytes))
+            && let Ok(mut bytes) = fs::read(&path)
         {
+            let hash = *blake3::hash(&bytes).as_bytes();
+            if bytes.starts_with(b"From ") {
+                bytes.drain(..=memchr::memchr(b'\n', &bytes).unwrap_or(0));
+            }
             let is_spam = folder.to_string_lossy().contains("spam-");
-            into.push(Sample { is_spam, tokens: tokenize(&bytes, &[7; 32]), bytes });
+            let tokens = BayesModel::ALL.map(|model| tokenize(model, &bytes, SALT));
+            into.insert(hash, Sample { hash, is_spam, bytes, tokens });
         }
     }
 }
 
-/// Returns the samples in an order that differs between rounds but is the same in every run.
-fn shuffled(all: &[Sample], round: u64) -> Vec<&Sample> {
-    let mut mixed: Vec<_> = all.iter().enumerate().collect();
-    mixed.sort_by_cached_key(|(at, _)| {
-        *blake3::hash(&[round.to_le_bytes(), (*at as u64).to_le_bytes()].concat()).as_bytes()
-    });
-    mixed.into_iter().map(|(_, mail)| mail).collect()
+/// Classifies each reported message once, with a table that was trained on the other four fifths,
+/// up to `limits` messages per class.
+fn classify(
+    all: &[Sample],
+    model: BayesModel,
+    limits: [u32; 2],
+    is_test: bool,
+) -> Vec<(&Sample, Option<f64>)> {
+    let mut results = Vec::new();
+    for round in 0..ROUNDS {
+        let (held_out, mut training): (Vec<_>, Vec<_>) =
+            all.iter().partition(|mail| mail.hash[1] % ROUNDS == round);
+        training.sort_by_key(|mail| mail.hash[2 + 2 * usize::from(round)..].to_vec());
+        let mut table = BayesTable::empty(model);
+        for mail in training {
+            let class = usize::from(mail.is_spam);
+            if table.messages[class] < limits[class] {
+                table.messages[class] += 1;
+                for token in &mail.tokens[model as usize - 1] {
+                    table.counts[*token as usize][class] += 1;
+                }
+            }
+        }
+        let reported = held_out.into_iter().filter(|mail| mail.is_test() == is_test);
+        results.extend(reported.map(|mail| (mail, spam_probability(&table, &mail.bytes, SALT))));
+    }
+    results
 }
 
-/// Returns whether the total spam score reaches the junk threshold.
-fn is_junk(mail: &Sample, probability: Option<f64>) -> bool {
-    let connection = ConnectionInfo {
-        client: [192, 0, 2, 1].into(),
-        helo: "mx.sender.test",
-        host: "mail.example.test",
-        sender: "someone@sender.test",
+/// Formats the false positives and the false negatives as two table cells.
+fn errors(
+    results: &[(&Sample, Option<f64>)],
+    is_junk: impl Fn(&Sample, Option<f64>) -> bool,
+) -> String {
+    let cell = |is_spam: bool| {
+        let class = results.iter().filter(|(mail, _)| mail.is_spam == is_spam);
+        let total = class.clone().count();
+        let wrong = class.filter(|(mail, result)| is_junk(mail, *result) != is_spam).count();
+        format!("{wrong} of {total} ({:.2} %)", 100.0 * wrong as f64 / total as f64)
     };
-    let spf =
-        SpfCheck { outcome: AuthResult::None, domain: String::new(), is_helo_identity: false };
-    let dmarc =
-        DmarcCheck { outcome: AuthResult::None, domain: String::new(), policy: DmarcPolicy::None };
-    let sender = SenderAuth { spf, signatures: Vec::new(), dmarc };
-    let inputs = ScoreInputs { bayes_probability: probability, ..ScoreInputs::default() };
-    let reasons = evaluate(&mail.bytes, &connection, &sender, &inputs);
-    reasons.iter().map(|reason| reason.points).sum::<i32>() >= JUNK_THRESHOLD
-}
-
-/// Trains on the first `share` of the samples, up to `limits` messages per class, and classifies
-/// the rest.
-fn round(all: &[&Sample], share: f64, limits: [usize; 2]) -> [[[usize; 2]; 3]; 2] {
-    let (learn, test) = all.split_at((all.len() as f64 * share) as usize);
-    let mut table = BayesTable::default();
-    for mail in learn {
-        let kind = usize::from(mail.is_spam);
-        if (table.messages[kind] as usize) < limits[kind] {
-            table.messages[kind] += 1;
-            mail.tokens.iter().for_each(|word| table.counts[*word as usize][kind] += 1);
-        }
-    }
-    // For ham and for spam, by Bayes alone, by the spam score and by the score without Bayes: the
-    // number flagged as spam and the total.
-    let mut flagged = [[[0; 2]; 3]; 2];
-    for mail in test {
-        let probability = spam_probability(&table, &mail.tokens);
-        let spam = [
-            probability.is_some_and(|probability| probability >= 0.9),
-            is_junk(mail, probability),
-            is_junk(mail, None),
-        ];
-        for (count, is_spam) in flagged[usize::from(mail.is_spam)].iter_mut().zip(spam) {
-            count[0] += usize::from(is_spam);
-            count[1] += 1;
-        }
-    }
-    flagged
+    format!("{} | {}", cell(false), cell(true))
 }
 
 fn main() {
     let folder = std::env::args().nth(1).expect("name a folder of messages");
-    let (begin, mut all) = (Instant::now(), Vec::new());
-    read_corpus(Path::new(&folder), &mut HashSet::new(), &mut all);
-    let spam = all.iter().filter(|mail| mail.is_spam).count();
-    println!("{} good, {spam} spam, read in {:.0?}\n", all.len() - spam, begin.elapsed());
-    println!("| trained | classified by | false positives | false negatives |");
-    println!("| --- | --- | ---: | ---: |");
-    for (title, share, limit) in
-        [("80 %", 0.8, [usize::MAX; 2]), ("400 good, 200 spam", 0.5, [400, 200])]
-    {
-        let mut sum = [[[0; 2]; 3]; 2];
-        for number in 0..5 {
-            let flagged = round(&shuffled(&all, number), share, limit);
-            for (sum, flagged) in
-                sum.iter_mut().flatten().flatten().zip(flagged.iter().flatten().flatten())
-            {
-                *sum += flagged;
-            }
+    let is_test = std::env::args().nth(2).is_some_and(|part| part == "test");
+    let mut corpus = BTreeMap::new();
+    read_corpus(Path::new(&folder), &mut corpus);
+    let all: Vec<_> = corpus.into_values().filter(|mail| is_test || !mail.is_test()).collect();
+    println!("| model | training | decision | false positives | false negatives |");
+    println!("| --- | --- | --- | ---: | ---: |");
+    for (model, size, limits) in [
+        (BayesModel::V2, "four fifths", [u32::MAX; 2]),
+        (BayesModel::V2, "2,000", [1_400, 600]),
+        (BayesModel::V2, "600", [MIN_HAM, MIN_SPAM]),
+        (BayesModel::V2, "none", [0; 2]),
+        (BayesModel::V1, "four fifths", [u32::MAX; 2]),
+        (BayesModel::V1, "600", [MIN_HAM, MIN_SPAM]),
+    ] {
+        let results = classify(&all, model, limits, is_test);
+        for (name, spf) in [("no SPF", AuthResult::None), ("SPF pass", AuthResult::Pass)] {
+            let cells = errors(&results, |mail, probability| mail.is_junk(probability, spf));
+            println!("| {model:?} | {size} | spam score, {name} | {cells} |");
         }
-        for (at, by) in ["words alone", "the rating", "the rating without words"].iter().enumerate()
-        {
-            let part =
-                |kind: usize| 100.0 * sum[kind][at][0] as f64 / sum[kind][at][1].max(1) as f64;
-            println!("| {title} | {by} | {:.2} % | {:.1} % |", part(0), 100.0 - part(1));
+        // This threshold is chosen with hindsight, so it compares classifiers and predicts nothing.
+        let mut ham: Vec<f64> =
+            results.iter().filter(|it| !it.0.is_spam).filter_map(|it| it.1).collect();
+        ham.sort_by(|a, b| b.total_cmp(a));
+        if let Some(limit) = ham.get(ham.len() / 1_000) {
+            let cells = errors(&results, |_, probability| probability > Some(*limit));
+            println!("| {model:?} | {size} | best threshold for 0.1 % | {cells} |");
         }
     }
 }

@@ -11,15 +11,23 @@ mod magic;
 mod markup;
 mod office;
 mod pdf;
+mod removal;
 mod tnef;
+mod unpack;
 mod uuencode;
 
 use std::{
     borrow::Cow,
+    ops::Range,
+    sync::atomic::{AtomicU64, Ordering},
     time::{Duration, Instant},
 };
 
-use posthouse_mime::{BodyPart, Header, MessageStructure, decode_quoted_printable};
+use posthouse_mime::{BodyPart, Header, MessageStructure, decode_quoted_printable, decode_words};
+
+pub use removal::{Removal, remove};
+pub use unpack::{Unpacked, Unpacker};
+pub use uuencode::may_be_present as may_have_uuencoded_files;
 
 /// Maximum nesting depth of archives.
 const MAX_DEPTH: usize = 5;
@@ -39,9 +47,10 @@ const SKIPPED: &str = "MIME parts";
 const NESTING_SEPARATOR: &str = ": ";
 
 /// The class of an attached file, in ascending order of risk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AttachmentKind {
     /// None of the other classes.
+    #[default]
     Other,
     /// An HTML page or SVG image with a script, a form or a link, which may be used for phishing.
     Html,
@@ -79,27 +88,57 @@ impl AttachmentKind {
 }
 
 /// An attached file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attachment {
     /// The decoded file name. For a file inside an archive, the archive's name precedes it.
     pub name: String,
     pub kind: AttachmentKind,
+    /// The offsets of the MIME part that contains the file. It is `None` if removing a part cannot
+    /// dispose of the file, as for a file that is embedded in the message text.
+    pub part: Option<Range<usize>>,
+    /// The normalised names that a client may use for the file. Only [`inspect_all`] lists them.
+    pub file_names: Vec<String>,
+    /// The media types that the MIME part declares. Only [`inspect_all`] lists them, and a file in
+    /// an archive has none.
+    pub media_types: Vec<String>,
 }
 
 /// Returns every attachment whose class is not [`AttachmentKind::Other`]. Blocks for at most
 /// [`MAX_TIME`].
 pub fn inspect(message: &[u8]) -> Vec<Attachment> {
+    run_inspector(message, false)
+}
+
+/// Like [`inspect`], but returns files of every class, with their names and media types.
+pub fn inspect_all(message: &[u8]) -> Vec<Attachment> {
+    run_inspector(message, true)
+}
+
+fn run_inspector(message: &[u8], lists_all: bool) -> Vec<Attachment> {
     let mut inspector = Inspector {
+        lists_all,
+        part: None,
         files: Vec::new(),
         file_count: 0,
         bytes_left: MAX_BYTES,
         deadline: Instant::now() + MAX_TIME,
     };
     inspector.inspect_message("", message, 0);
+    FILES_INSPECTED.fetch_add(inspector.file_count.min(MAX_FILES) as u64, Ordering::Relaxed);
     inspector.files
 }
 
+static FILES_INSPECTED: AtomicU64 = AtomicU64::new(0);
+
+/// Returns the number of files that this process has inspected, including those in archives.
+pub fn files_inspected() -> u64 {
+    FILES_INSPECTED.load(Ordering::Relaxed)
+}
+
 struct Inspector {
+    lists_all: bool,
+    /// The part of the outermost message whose content is being inspected.
+    part: Option<Range<usize>>,
     files: Vec<Attachment>,
     file_count: usize,
     /// The number of bytes that may still be unpacked.
@@ -119,6 +158,10 @@ impl Inspector {
 
     fn inspect_part(&mut self, outer: &str, message: &[u8], part: &BodyPart, depth: usize) {
         if let Some(inner) = &part.message {
+            let name = nested_name(outer, &part.file_name().unwrap_or_default());
+            self.in_part(&[part], depth, |inspector| {
+                inspector.record(&name, AttachmentKind::Other)
+            });
             return self.inspect_part(outer, message, &inner.root, depth);
         }
         let header = message.get(part.header as usize..part.body as usize).unwrap_or_default();
@@ -146,10 +189,10 @@ impl Inspector {
         let has_too_many = per_field.len() > MAX_FIELDS;
         let body = message.get(part.body as usize..part.end as usize).unwrap_or_default();
         if interpretations().all(is_text) && !has_too_many {
-            for (name, content) in uuencode::files(&decode_body(body, &part.encoding)) {
+            for file in uuencode::files(&decode_body(body, &part.encoding)) {
                 self.inspect_file(
-                    &nested_name(outer, &name),
-                    &content,
+                    &nested_name(outer, &file.name),
+                    &file.content,
                     AttachmentKind::Other,
                     depth,
                 );
@@ -167,19 +210,43 @@ impl Inspector {
             declared = declared.max(AttachmentKind::Unchecked);
         }
         let name = interpretations().find_map(BodyPart::file_name).unwrap_or_default();
-        self.inspect_file(&nested_name(outer, &name), &content, declared, depth);
+        self.in_part(&interpretations().collect::<Vec<_>>(), depth, |inspector| {
+            inspector.inspect_file(&nested_name(outer, &name), &content, declared, depth);
+        });
+    }
+
+    /// Runs `inspect` for the content of a MIME part, and adds the names and types that the part
+    /// declares to its record. The first interpretation is that of the parser.
+    fn in_part(
+        &mut self,
+        interpretations: &[&BodyPart],
+        depth: usize,
+        inspect: impl FnOnce(&mut Self),
+    ) {
+        let (enclosing, recorded) = (self.part.clone(), self.files.len());
+        if depth == 0 {
+            self.part = interpretations.first().map(|part| part.header as usize..part.end as usize);
+        }
+        inspect(self);
+        self.part = enclosing;
+        // A container is recorded after the files in it.
+        let own = self.files.iter_mut().skip(recorded).next_back();
+        let Some(file) = own.filter(|_| self.lists_all) else { return };
+        for (index, part) in interpretations.iter().enumerate() {
+            let names = declared_names(part).take(MAX_FIELDS);
+            file.file_names.extend(names.map(|name| rule_name(&decode_words(&name))));
+            // The interpretation of a lone Content-Disposition field has only the default type.
+            if index == 0 || part.disposition.is_none() {
+                file.media_types.push(format!("{}/{}", part.kind, part.subtype));
+            }
+        }
     }
 
     /// Classifies a file and, if it is a container, the files inside it.
     fn inspect_file(&mut self, name: &str, bytes: &[u8], declared: AttachmentKind, depth: usize) {
         self.file_count += 1;
         if self.file_count > MAX_FILES || Instant::now() > self.deadline {
-            if self.file_count == MAX_FILES + 1
-                || self.files.last().is_none_or(|f| f.kind != AttachmentKind::Unchecked)
-            {
-                self.record(name, AttachmentKind::Unchecked);
-            }
-            return;
+            return self.record_limit(name);
         }
         // The names of the enclosing containers have been classified already.
         let own_name = name.rsplit(NESTING_SEPARATOR).next().unwrap_or(name);
@@ -206,10 +273,27 @@ impl Inspector {
     }
 
     fn record(&mut self, name: &str, kind: AttachmentKind) {
-        if kind > AttachmentKind::Other {
-            let name = name.chars().filter(|c| !c.is_control()).take(MAX_NAME).collect();
-            self.files.push(Attachment { name, kind });
+        match kind {
+            AttachmentKind::Other if !self.lists_all => {}
+            AttachmentKind::Other if self.files.len() > MAX_FILES => self.record_limit(name),
+            _ => self.push(name, kind, self.part.clone()),
         }
+    }
+
+    /// Records that this file and the following ones are skipped, in whichever part they are.
+    fn record_limit(&mut self, name: &str) {
+        let is_limit =
+            |file: &Attachment| file.kind == AttachmentKind::Unchecked && file.part.is_none();
+        if !self.files.last().is_some_and(is_limit) {
+            self.push(name, AttachmentKind::Unchecked, None);
+        }
+    }
+
+    fn push(&mut self, name: &str, kind: AttachmentKind, part: Option<Range<usize>>) {
+        let own_name = name.rsplit(NESTING_SEPARATOR).next().filter(|_| self.lists_all);
+        let file_names = own_name.map(rule_name).into_iter().collect();
+        let name = name.chars().filter(|c| !c.is_control()).take(MAX_NAME).collect();
+        self.files.push(Attachment { name, kind, part, file_names, media_types: Vec::new() });
     }
 
     /// Deducts unpacked bytes from the budget. Returns `None` if they exceed it.
@@ -219,14 +303,26 @@ impl Inspector {
     }
 }
 
-/// The most harmful kind that a part's media type or any of its file names indicates.
-fn declared_kind(part: &BodyPart, content: &[u8]) -> AttachmentKind {
+/// Returns a file name as rules see it. An overlong name is shortened in the middle, so that it
+/// keeps its extension.
+fn rule_name(name: &str) -> String {
+    let name = file_names::normalize(name);
+    let excess = name.chars().count().saturating_sub(MAX_NAME);
+    name.chars().take(MAX_NAME / 2).chain(name.chars().skip(MAX_NAME / 2 + excess)).collect()
+}
+
+/// Returns every file name in the parameters of a part.
+fn declared_names(part: &BodyPart) -> impl Iterator<Item = String> {
     let disposition = part.disposition.iter().flat_map(|(_, params)| params);
     let params = part.params.iter().chain(disposition);
     let repeated = params.filter(|(key, _)| key == "name" || key == "filename");
-    let all = repeated.map(|(_, name)| name.clone()).chain(part.param("name"));
-    let kinds =
-        all.chain(part.file_name()).map(|name| file_names::classify_with_content(&name, content));
+    let decoded = part.file_name().into_iter().chain(part.param("name"));
+    decoded.chain(repeated.map(|(_, name)| name.clone()))
+}
+
+/// The most harmful kind that a part's media type or any of its file names indicates.
+fn declared_kind(part: &BodyPart, content: &[u8]) -> AttachmentKind {
+    let kinds = declared_names(part).map(|name| file_names::classify_with_content(&name, content));
     kinds.fold(file_names::classify_media_type(&part.kind, &part.subtype), AttachmentKind::max)
 }
 

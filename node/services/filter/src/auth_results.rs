@@ -5,7 +5,10 @@ use std::fmt::Write;
 
 use posthouse_mime::{Field, Header};
 
-use crate::sender_auth::{AuthResult, ConnectionInfo, SenderAuth};
+use crate::{
+    sender_auth::{AuthResult, ConnectionInfo, SenderAuth},
+    subject_tag,
+};
 
 /// The prefix of the header fields that only this server writes.
 const INTERNAL_PREFIX: &str = "X-Posthouse-";
@@ -18,6 +21,8 @@ pub const CLIENT_FIELD: &str = "X-Posthouse-Client";
 /// The field that lists the ids of the domains for whose users the message is spam. It is used when
 /// the message is not spam for all recipients.
 pub const JUNK_IN_FIELD: &str = "X-Posthouse-Junk-In";
+/// The field that marks mail from an external sender.
+pub const EXTERNAL_FIELD: &str = "X-Posthouse-External";
 
 /// Returns the `Authentication-Results` field and, for an authenticated sender,
 /// [`AUTHENTICATED_DOMAIN_FIELD`], each with its line ending. `connection.host` is the authserv-id.
@@ -49,9 +54,11 @@ pub fn format_fields(connection: &ConnectionInfo<'_>, sender: &SenderAuth) -> St
     text
 }
 
-/// Returns the message without the fields that only this server reads, or `None` if it has none.
+/// Returns the message with its original subject and without the fields that only this server
+/// reads, or `None` if it has none.
 pub fn strip_internal(message: &[u8]) -> Option<Vec<u8>> {
-    strip_fields(message, is_internal)
+    let restored = subject_tag::restore(message);
+    strip_fields(restored.as_deref().unwrap_or(message), is_internal).or(restored)
 }
 
 fn is_internal(field: &Field<'_>) -> bool {

@@ -2,155 +2,108 @@
 //! spam.
 //!
 //! Tokens are counted by salted hash, so that the table does not reveal which words an organisation
-//! uses. Token probabilities follow Robinson and are combined by Fisher's method. The classifier
-//! gives no result until it has had enough training.
+//! uses. The classifier gives no result until it has had enough training.
+//!
+//! Each token's evidence is its log-odds, squared with the sign kept, so that a few characteristic
+//! tokens outweigh many weak ones. The evidence is averaged per [`Group`], and a logistic function
+//! of the weighted averages gives the probability. `examples/rating_rate.rs` measures the result.
 
-use std::collections::HashSet;
+pub mod features;
+mod v1;
 
-use mail_parser::{MessageParser, MimeHeaders, PartType};
-use posthouse_directory::{BayesTable, TrainingSample};
-use unicode_segmentation::UnicodeSegmentation;
+use posthouse_directory::{BayesModel, BayesTable, BayesTotals};
 
-use crate::spam_score::link_hosts;
+use features::Group;
 
-/// The version of the tokeniser and its hashing. Training that was done with another version cannot
-/// be undone.
-pub const TOKENIZER_VERSION: u8 = 1;
 /// The number of ham messages that must be trained before the classifier is used.
 pub const MIN_HAM: u32 = 400;
 /// The number of spam messages that must be trained before the classifier is used.
 pub const MIN_SPAM: u32 = 200;
-/// Maximum number of distinct tokens per message.
-const MAX_TOKENS: usize = TrainingSample::MAX_TOKENS;
-/// Maximum number of bytes of text that are tokenised per message.
-const MAX_TEXT: usize = 256 << 10;
-/// Maximum number of tokens that are combined. The most significant ones are chosen.
-const MAX_SIGNIFICANT_TOKENS: usize = 150;
-/// Minimum distance from 0.5 that a token's probability must have to be used.
-const MIN_DEVIATION: f64 = 0.1;
+/// The number of messages by which each token's frequency in each class is smoothed. It is small,
+/// because tokens that have occurred in only one class are the best evidence.
+const SMOOTHING: f64 = 0.1;
+/// The number of neutral tokens that are added to each average, to damp groups with few tokens.
+const PADDING: f64 = 5.0;
 
-fn token_counts(table: &BayesTable, token: u32) -> [u16; 2] {
-    table.counts.get(token as usize).copied().unwrap_or_default()
+/// The log-odds of a message without evidence. With this value, about 0.1 % of ham reaches the
+/// probability 0.9.
+const BIAS: f64 = -1.9;
+/// The correction per unit of the logarithm of the class ratio.
+const IMBALANCE_WEIGHT: f64 = 3.9;
+
+/// The weights and the constants above were fitted on the tuning part of the corpus.
+const fn weight(group: Group) -> f64 {
+    match group {
+        Group::Header | Group::Url => 0.8,
+        Group::Author | Group::Subject => 0.55,
+        Group::Word => 1.6,
+        Group::Pair => 1.3,
+        Group::Shape => 0.65,
+    }
+}
+
+/// Returns the model that classifies a domain's mail, or `None` if neither has enough training.
+/// A domain that was trained before the second model existed keeps the first until the second has
+/// a quarter as many messages, or 2,000. The rule compares amounts of training, not accuracy.
+pub fn active_model(totals: &BayesTotals) -> Option<BayesModel> {
+    let sum = |[ham, spam]: [u32; 2]| ham.saturating_add(spam);
+    if is_trained(totals.v2) && sum(totals.v2) >= (sum(totals.v1) / 4).min(2_000) {
+        return Some(BayesModel::V2);
+    }
+    is_trained(totals.v1).then_some(BayesModel::V1)
+}
+
+const fn is_trained([ham, spam]: [u32; 2]) -> bool {
+    ham >= MIN_HAM && spam >= MIN_SPAM
+}
+
+/// Returns the distinct tokens of a message, as buckets of the model's table.
+pub fn tokenize(model: BayesModel, message: &[u8], salt: &[u8; 32]) -> Vec<u32> {
+    match model {
+        BayesModel::V1 => v1::tokenize(message, salt),
+        BayesModel::V2 => features::extract(message, salt).iter().map(|token| token.1).collect(),
+    }
 }
 
 /// Returns the probability, between 0 and 1, that a message is spam, or `None` if there has not
 /// been enough training.
-pub fn spam_probability(table: &BayesTable, tokens: &[u32]) -> Option<f64> {
-    let [ham, spam] = table.messages;
-    if ham < MIN_HAM || spam < MIN_SPAM {
-        return None;
-    }
-    let probability = |token: &u32| {
-        let [in_ham, in_spam] = token_counts(table, *token).map(f64::from);
-        let [g, s] = [in_ham / f64::from(ham), in_spam / f64::from(spam)];
-        let seen = in_ham + in_spam;
-        let probability = if seen > 0.0 { s / (s + g) } else { 0.5 };
-        // Smoothing pulls rarely seen tokens towards 0.5.
-        ((0.5 + seen * probability) / (1.0 + seen)).clamp(0.01, 0.99)
+pub fn spam_probability(table: &BayesTable, message: &[u8], salt: &[u8; 32]) -> Option<f64> {
+    is_trained(table.messages).then(|| match table.model {
+        BayesModel::V1 => v1::spam_probability(table, &v1::tokenize(message, salt)),
+        BayesModel::V2 => combine(table, &features::extract(message, salt)),
+    })
+}
+
+fn combine(table: &BayesTable, tokens: &[(Group, u32)]) -> f64 {
+    let weighted_average = |group: Group| {
+        let own = tokens.iter().filter(|token| token.0 == group);
+        let (sum, count) = own.fold((0.0, PADDING), |(sum, count), (_, bucket)| {
+            (sum + evidence(table, *bucket), count + 1.0)
+        });
+        weight(group) * sum / count
     };
-    let mut significant: Vec<f64> = tokens.iter().map(probability).collect();
-    significant.retain(|probability| (probability - 0.5).abs() >= MIN_DEVIATION);
-    significant.sort_by(|a, b| (b - 0.5).abs().total_cmp(&(a - 0.5).abs()));
-    significant.truncate(MAX_SIGNIFICANT_TOKENS);
-    if significant.is_empty() {
-        return Some(0.5);
-    }
-    let spam = chi_square_tail(
-        significant.iter().map(|probability| probability.ln()).sum::<f64>(),
-        significant.len(),
-    );
-    let ham = chi_square_tail(
-        significant.iter().map(|probability| (1.0 - probability).ln()).sum::<f64>(),
-        significant.len(),
-    );
-    Some((1.0 + spam - ham) / 2.0)
+    let log_odds = Group::ALL.map(weighted_average).iter().sum::<f64>() + bias(table.messages);
+    1.0 / (1.0 + (-log_odds).exp())
 }
 
-/// Returns the probability that `count` probabilities have this sum of logarithms by chance, which
-/// is the tail of the chi-square distribution.
-fn chi_square_tail(logarithms: f64, count: usize) -> f64 {
-    let half = -logarithms;
-    let mut term = (-half).exp();
-    let mut sum = term;
-    for at in 1..count {
-        term *= half / at as f64;
-        sum += term;
-    }
-    sum.min(1.0)
+fn evidence(table: &BayesTable, token: u32) -> f64 {
+    let [ham, spam] = table.messages.map(f64::from);
+    let [in_ham, in_spam] = token_counts(table, token).map(f64::from);
+    let floor = SMOOTHING / (ham + spam);
+    let log_odds = ((in_spam / spam + floor) / (in_ham / ham + floor)).ln();
+    log_odds * log_odds.abs()
 }
 
-/// Returns the hashes of the distinct tokens of a message. The same word yields different tokens in
-/// different locations, such as the subject and the body.
-pub fn tokenize(message: &[u8], salt: &[u8; 32]) -> Vec<u32> {
-    let mut tokens = Tokenizer { salt, found: HashSet::new() };
-    let Some(parsed) = MessageParser::new().parse(message) else { return Vec::new() };
-    tokens.add_text('s', parsed.subject().unwrap_or_default());
-    for from in parsed.from().into_iter().flat_map(|from| from.iter()) {
-        tokens.add_text('n', from.name().unwrap_or_default());
-        let domain = from.address().and_then(|address| address.rsplit_once('@'));
-        tokens.add('f', domain.map(|(_, domain)| domain).unwrap_or_default());
-    }
-    for name in ["X-Mailer", "User-Agent"] {
-        tokens.add_text('m', parsed.header_raw(name).unwrap_or_default());
-    }
-    let mut left = MAX_TEXT;
-    for part in &parsed.parts {
-        if let Some((_, extension)) = part.attachment_name().and_then(|name| name.rsplit_once('.'))
-        {
-            tokens.add('a', extension);
-        }
-        let (text, html) = match &part.body {
-            PartType::Text(text) => (text.as_ref(), None),
-            PartType::Html(html) => (html.as_ref(), Some(())),
-            _ => continue,
-        };
-        let text = truncate(text, left);
-        left -= text.len();
-        link_hosts(text).for_each(|host| tokens.add('h', host));
-        match html {
-            None => tokens.add_text('t', text),
-            Some(()) => tokens.add_text('t', &mail_parser::decoders::html::html_to_text(text)),
-        }
-    }
-    let mut tokens: Vec<u32> = tokens.found.into_iter().collect();
-    tokens.sort_unstable();
-    tokens
+/// The class with more training knows more rare tokens, which pulls every message towards it. The
+/// correction is zero at two ham messages per spam message. It is limited in the direction of spam,
+/// so that a message without evidence is never rated as spam.
+fn bias(messages: [u32; 2]) -> f64 {
+    let [ham, spam] = messages.map(f64::from);
+    BIAS - IMBALANCE_WEIGHT * (2.0 * spam / ham).max(0.5).ln()
 }
 
-struct Tokenizer<'a> {
-    salt: &'a [u8; 32],
-    found: HashSet<u32>,
-}
-
-impl Tokenizer<'_> {
-    /// Adds the words of a text. Scripts that are written without spaces are tokenised as character
-    /// bigrams.
-    fn add_text(&mut self, prefix: char, text: &str) {
-        let mut before: Option<&str> = None;
-        for word in text.unicode_words() {
-            let alone =
-                word.chars().next().is_some_and(|c| c as u32 >= 0xe00) && word.chars().count() == 1;
-            if !alone {
-                before = None;
-                self.add(prefix, word);
-                continue;
-            }
-            if let Some(before) = before.replace(word) {
-                self.add(prefix, &format!("{before}{word}"));
-            }
-        }
-    }
-
-    fn add(&mut self, prefix: char, word: &str) {
-        let word = word.trim();
-        if !(2..=64).contains(&word.len()) || self.found.len() >= MAX_TOKENS {
-            return;
-        }
-        let hash =
-            blake3::keyed_hash(self.salt, format!("{prefix}{}", word.to_lowercase()).as_bytes());
-        let [a, b, c, d, ..] = *hash.as_bytes();
-        self.found.insert(u32::from_le_bytes([a, b, c, d]) % BayesTable::BUCKETS as u32);
-    }
+fn token_counts(table: &BayesTable, token: u32) -> [u16; 2] {
+    table.counts.get(token as usize).copied().unwrap_or_default()
 }
 
 fn truncate(text: &str, limit: usize) -> &str {
@@ -165,47 +118,54 @@ fn truncate(text: &str, limit: usize) -> &str {
 mod tests {
     use super::*;
 
-    fn mail(subject: &str, text: &str) -> Vec<u32> {
-        tokenize(
-            format!("From: Anna <anna@x.test>\r\nSubject: {subject}\r\n\r\n{text}\r\n").as_bytes(),
-            &[7; 32],
-        )
-    }
+    const SALT: &[u8; 32] = &[7; 32];
 
-    fn train(table: &mut BayesTable, tokens: &[u32], is_spam: bool) {
-        table.messages[usize::from(is_spam)] += 1;
-        tokens.iter().for_each(|token| table.counts[*token as usize][usize::from(is_spam)] += 1);
+    fn mail(is_spam: bool, number: u32) -> Vec<u8> {
+        let text = match is_spam {
+            true => format!("Winner\r\n\r\nclaim your prize now https://prize{number}.test/x"),
+            false => format!("Minutes\r\n\r\nthe meeting of project {number} is on monday"),
+        };
+        format!("From: Anna <anna@x.test>\r\nSubject: {text}\r\n").into_bytes()
     }
 
     #[test]
-    fn classifier_needs_minimum_training() {
-        let mut table = BayesTable::default();
-        let ham = |n: u32| mail("Protocol", &format!("the meeting of project {n} is on monday"));
-        let spam =
-            |n: u32| mail("Winner", &format!("claim your prize {n} now https://prize{n}.test/x"));
-        for number in 0..MIN_HAM {
-            train(&mut table, &ham(number), false);
-            assert_eq!(spam_probability(&table, &ham(0)), None);
+    fn each_model_needs_minimum_training_and_then_separates_the_classes() {
+        for model in BayesModel::ALL {
+            let mut table = BayesTable::empty(model);
+            let classify = |table: &_, is_spam| spam_probability(table, &mail(is_spam, 999), SALT);
+            for number in 0..MIN_HAM + MIN_SPAM {
+                assert_eq!(classify(&table, true), None);
+                let is_spam = number >= MIN_HAM;
+                table.messages[usize::from(is_spam)] += 1;
+                for token in tokenize(model, &mail(is_spam, number), SALT) {
+                    table.counts[token as usize][usize::from(is_spam)] += 1;
+                }
+            }
+            assert!(classify(&table, false).unwrap() < 0.05, "{model:?}");
+            assert!(classify(&table, true).unwrap() > 0.99, "{model:?}");
+            let unknown = spam_probability(&table, b"\r\nentirely different text", SALT).unwrap();
+            assert!((0.05..0.9).contains(&unknown), "{model:?}: {unknown}");
         }
-        (0..MIN_SPAM).for_each(|number| train(&mut table, &spam(number), true));
-        let classify = |tokens: &[u32]| spam_probability(&table, tokens).unwrap();
-        assert!(classify(&ham(9_999)) < 0.1, "{}", classify(&ham(9_999)));
-        assert!(classify(&spam(9_999)) > 0.9, "{}", classify(&spam(9_999)));
-        assert_eq!(classify(&[]), 0.5);
     }
 
     #[test]
-    fn tokenizer_handles_any_script_and_limits_token_count() {
-        assert_eq!(
-            mail("x", "Straße"),
-            mail("x", "STRASSE straße")
-                .into_iter()
-                .filter(|w| mail("x", "Straße").contains(w))
-                .collect::<Vec<_>>()
-        );
-        assert!(mail("x", "会議は月曜日です").len() > mail("x", "").len() + 3);
-        let many: String = (0..5_000).map(|number| format!("word{number} ")).collect();
-        assert_eq!(mail("x", &many).len(), MAX_TOKENS);
-        assert!(tokenize(b"", &[0; 32]).is_empty());
+    fn message_without_evidence_is_not_spam_whatever_the_class_ratio() {
+        for messages in [[400, 200], [400, 20_000], [20_000, 200]] {
+            let table = BayesTable { messages, ..BayesTable::empty(BayesModel::V2) };
+            assert!(spam_probability(&table, &mail(true, 1), SALT).unwrap() < 0.9, "{messages:?}");
+        }
+    }
+
+    #[test]
+    fn existing_training_is_used_until_the_second_model_has_enough_messages() {
+        for (v1, v2, want) in [
+            ([399, 500], [399, 500], None),
+            ([400, 200], [400, 200], Some(BayesModel::V2)),
+            ([400, 200], [0, 0], Some(BayesModel::V1)),
+            ([9_000, 4_000], [400, 200], Some(BayesModel::V1)),
+            ([9_000, 4_000], [1_400, 600], Some(BayesModel::V2)),
+        ] {
+            assert_eq!(active_model(&BayesTotals { v1, v2, marked: [0; 2] }), want);
+        }
     }
 }

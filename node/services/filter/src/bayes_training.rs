@@ -4,13 +4,15 @@
 //! One task on each node collects the events and writes them to the directory in batches. Training
 //! data may be lost; mail may not.
 
+mod stored_mail;
+
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::{Environment, Timestamp};
 use posthouse_directory::{
-    AccountId, Actor, BayesTable, Change, Directory, DomainId, TrainingSample,
+    AccountId, Actor, BayesModel, BayesTable, Change, Directory, DomainId, TrainingSample,
 };
 use posthouse_mime::Header;
 use posthouse_store::{
@@ -23,7 +25,8 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::bayes::{self, TOKENIZER_VERSION};
+pub use self::stored_mail::FolderTraining;
+use crate::{bayes, subject_tag};
 
 /// Maximum number of queued training events.
 const QUEUE_CAPACITY: usize = 1_000;
@@ -44,6 +47,8 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 enum TrainingEvent {
     /// A message whose class is known without any user action.
     Message { domain: DomainId, message: Bytes, is_spam: bool },
+    /// A message for this user that was released from the quarantine.
+    Released { domain: DomainId, user: AccountId, message: Bytes },
     /// Addresses to which a local user has sent mail.
     Correspondents(Vec<String>),
 }
@@ -62,6 +67,12 @@ impl TrainingQueue {
     /// Queues a message that is known to be spam or ham.
     pub fn submit_message(&self, domain: DomainId, message: Bytes, is_spam: bool) {
         let _ = self.0.try_send(TrainingEvent::Message { domain, message, is_spam });
+    }
+
+    /// Queues a false positive that was released from the quarantine. It counts against the
+    /// recipient's daily quota, like a message that is moved out of the Junk folder.
+    pub fn submit_released(&self, domain: DomainId, user: AccountId, message: Bytes) {
+        let _ = self.0.try_send(TrainingEvent::Released { domain, user, message });
     }
 
     /// Records that a local user has sent mail to these addresses.
@@ -125,16 +136,35 @@ pub fn salt(domain: DomainId) -> [u8; 32] {
     blake3::derive_key("posthouse words of a domain", domain.0.as_bytes())
 }
 
-/// Tokenises a message into a training sample for a domain. This function blocks.
-pub fn training_sample(domain: DomainId, message: &[u8], is_spam: bool) -> TrainingSample {
-    let tokens = bayes::tokenize(message, &salt(domain));
-    TrainingSample {
+/// Tokenises a message into one training sample for each model that the cluster level permits. The
+/// first model is always trained, so that a reclassification also undoes its older training. This
+/// function blocks.
+pub fn training_samples(
+    level: u32,
+    domain: DomainId,
+    message: &[u8],
+    is_spam: bool,
+) -> Vec<TrainingSample> {
+    // Mail is classified before it is tagged, so the tags must not be learnt.
+    let untagged = subject_tag::restore(message);
+    let message = untagged.as_deref().unwrap_or(message);
+    let (digest, salt) = (message_digest(message), salt(domain));
+    let sample = |model: BayesModel| TrainingSample {
         domain,
-        message: message_digest(message),
+        message: digest,
         is_spam,
-        version: TOKENIZER_VERSION,
-        tokens,
-    }
+        version: model as u8,
+        tokens: bayes::tokenize(model, message, &salt),
+    };
+    let is_permitted = |model: &BayesModel| *model == BayesModel::V1 || model.level() <= level;
+    BayesModel::ALL.into_iter().filter(is_permitted).map(sample).collect()
+}
+
+/// Returns the changes that train on the samples. Samples for the same table are made adjacent,
+/// because the directory then writes each row only once.
+pub fn training_changes(mut samples: Vec<TrainingSample>) -> Vec<Change> {
+    samples.sort_by_key(|sample| (sample.domain.0, sample.version));
+    samples.chunks(TrainingSample::MAX).map(|batch| Change::Train(batch.to_vec())).collect()
 }
 
 /// Processes training events until `stop` is cancelled.
@@ -147,6 +177,7 @@ pub async fn run(context: TrainingContext, pending: TrainingReceiver, stop: Canc
         by_user: HashMap::new(),
         samples: Vec::new(),
         correspondents: Vec::new(),
+        markings: HashMap::new(),
     };
     let mut due = None;
     loop {
@@ -174,7 +205,7 @@ pub async fn run(context: TrainingContext, pending: TrainingReceiver, stop: Canc
         {
             trainer.flush().await;
         }
-        if !trainer.samples.is_empty() || !trainer.correspondents.is_empty() {
+        if !trainer.is_idle() {
             due = due.or_else(|| Some(Instant::now() + BATCH_DELAY));
         }
     }
@@ -189,14 +220,25 @@ struct Trainer {
     by_user: HashMap<(DomainId, Option<AccountId>), u32>,
     samples: Vec<TrainingSample>,
     correspondents: Vec<Vec<u8>>,
+    /// The numbers of messages that users have marked as ham and as spam since the last batch.
+    markings: HashMap<DomainId, [u32; 2]>,
 }
 
 impl Trainer {
+    fn is_idle(&self) -> bool {
+        self.samples.is_empty() && self.correspondents.is_empty() && self.markings.is_empty()
+    }
+
     async fn handle_event(&mut self, received: TrainingEvent) {
         match received {
             TrainingEvent::Message { domain, message, is_spam } => {
                 if self.needs_class(domain, is_spam).await {
                     self.add(domain, message, is_spam).await;
+                }
+            }
+            TrainingEvent::Released { domain, user, message } => {
+                if self.take_user_quota(domain, user) {
+                    self.add(domain, message, false).await;
                 }
             }
             TrainingEvent::Correspondents(addresses) => {
@@ -211,15 +253,17 @@ impl Trainer {
     /// ham messages for each spam message, so a class is skipped while it is well ahead of that
     /// ratio.
     async fn needs_class(&self, domain: DomainId, is_spam: bool) -> bool {
-        let table = self.context.directory.bayes_table(domain).await;
-        let [ham, spam] = table.ok().flatten().map(|table| table.messages).unwrap_or_default();
+        let directory = &self.context.directory;
+        let totals = directory.bayes_totals(domain).await.unwrap_or_default();
+        let [ham, spam] =
+            if directory.level() >= BayesModel::V2.level() { totals.v2 } else { totals.v1 };
         if is_spam { spam * 2 <= ham + 400 } else { ham <= spam * 2 + 400 }
     }
 
     async fn add(&mut self, domain: DomainId, message: Bytes, is_spam: bool) {
-        let tokenized =
-            self.context.env.blocking(move || training_sample(domain, &message, is_spam));
-        self.samples.extend(tokenized.await.ok());
+        let level = self.context.directory.level();
+        let tokenize = move || training_samples(level, domain, &message, is_spam);
+        self.samples.extend(self.context.env.blocking(tokenize).await.unwrap_or_default());
     }
 
     /// Trains on messages that a user has moved or marked.
@@ -230,6 +274,9 @@ impl Trainer {
         let domain = domain.domain;
         let Some((folder, is_spam)) = self.implied_class(&event).await else { return };
         let mut uids = event.uids;
+        let [ham, spam] = self.markings.entry(domain).or_default();
+        let marked = if is_spam { spam } else { ham };
+        *marked = marked.saturating_add(u32::try_from(uids.len()).unwrap_or(u32::MAX));
         uids.truncate(MAX_MESSAGES_PER_EVENT);
         for message in
             self.context.fetch_messages(event.mailbox, folder, UidSet::from_uids(uids)).await
@@ -285,7 +332,7 @@ impl Trainer {
     }
 
     async fn flush(&mut self) {
-        let (mut samples, correspondents) =
+        let (samples, correspondents) =
             (std::mem::take(&mut self.samples), std::mem::take(&mut self.correspondents));
         let expires = Timestamp(self.context.env.clock.now().0).after(CORRESPONDENT_TTL);
         let (directory, actor) = (&self.context.directory, || Actor::System("learning".to_owned()));
@@ -297,10 +344,9 @@ impl Trainer {
             only_new: false,
         };
         let mut changes: Vec<Change> = correspondents.into_iter().map(to_change).collect();
-        while !samples.is_empty() {
-            let rest = samples.split_off(samples.len().min(TrainingSample::MAX));
-            changes.push(Change::Train(std::mem::replace(&mut samples, rest)));
-        }
+        changes.extend(training_changes(samples));
+        let markings = self.markings.drain();
+        changes.extend(markings.map(|(domain, added)| Change::CountSpamMarkings { domain, added }));
         changes.retain(|change| change.level() <= directory.level());
         if changes.is_empty() {
             return;
@@ -332,11 +378,11 @@ type CachedTable = Option<Arc<BayesTable>>;
 
 /// How long a cached table is used before it is reloaded.
 const CACHE_TTL: Duration = Duration::from_secs(60);
-/// Maximum number of cached tables, each of which takes 1 MiB.
+/// Maximum number of cached tables, each of which takes up to 4 MiB.
 const MAX_TABLES: usize = 16;
 
 impl BayesTableCache {
-    /// Returns the Bayes table of a domain. `now` must come from a monotonic clock.
+    /// Returns the table of a domain's active model. `now` must come from a monotonic clock.
     pub async fn get(&self, directory: &Directory, domain: DomainId, now: Duration) -> CachedTable {
         let cached = self.0.lock().get(&domain).cloned();
         if let Some((at, table)) = cached
@@ -344,7 +390,11 @@ impl BayesTableCache {
         {
             return table;
         }
-        let table = directory.bayes_table(domain).await.ok().flatten().map(Arc::new);
+        let totals = directory.bayes_totals(domain).await.unwrap_or_default();
+        let table = match bayes::active_model(&totals) {
+            Some(model) => directory.bayes_table(domain, model).await.ok().flatten().map(Arc::new),
+            None => None,
+        };
         let mut tables = self.0.lock();
         if tables.len() >= MAX_TABLES {
             tables.clear();
@@ -357,6 +407,24 @@ impl BayesTableCache {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn second_model_is_trained_only_when_all_nodes_support_it() {
+        for (level, want) in [(18, &[1][..]), (19, &[1, 2])] {
+            let samples = training_samples(level, DomainId(uuid::Uuid::nil()), b"\r\ntext", true);
+            assert_eq!(samples.iter().map(|one| one.version).collect::<Vec<_>>(), want);
+            assert!(training_changes(samples).iter().all(|change| change.level() <= level));
+        }
+    }
+
+    #[test]
+    fn tagged_message_trains_the_same_tokens_as_the_original() {
+        let samples = |message| training_samples(19, DomainId(uuid::Uuid::nil()), message, true);
+        let original = b"From: a@x.test\r\nSubject: Cheap watches\r\n\r\ntext\r\n";
+        let tags = [subject_tag::SubjectTag::new("SPAM").unwrap()];
+        let tagged = subject_tag::add(original, &tags).unwrap();
+        assert_eq!(samples(tagged.as_slice()), samples(original.as_slice()));
+    }
 
     #[test]
     fn message_digest_ignores_prepended_header_fields() {

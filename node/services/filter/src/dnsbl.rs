@@ -16,7 +16,10 @@ use hickory_resolver::{
     proto::rr::{Name, RData, RecordType},
 };
 use parking_lot::Mutex;
+use posthouse_directory::{Directory, key, parse_hosts};
+use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
+use utoipa::ToSchema;
 
 /// How long the result of a health check remains valid.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
@@ -24,7 +27,8 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 const MAX_HOSTS: usize = 20;
 
 /// The kind of entry that a DNSBL contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
 pub enum DnsblKind {
     /// Client IP addresses.
     Addresses,
@@ -32,7 +36,38 @@ pub enum DnsblKind {
     Domains,
 }
 
+/// An entry that a list contains.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listing {
+    pub kind: DnsblKind,
+    pub zone: String,
+    /// The client's address, or the first listed link domain.
+    pub entry: String,
+}
+
+/// Returns the name of a list without the access key, which is a label in front of a name such as
+/// `zen.spamhaus.org`.
+pub fn public_name(zone: &str) -> &str {
+    let has_key = zone.matches('.').count() >= 3;
+    zone.split_once('.').filter(|_| has_key).map_or(zone, |(_, name)| name)
+}
+
 impl DnsblKind {
+    pub const ALL: [Self; 2] = [Self::Addresses, Self::Domains];
+
+    /// Returns the configured lists of this kind, including the disabled ones.
+    pub fn zones(self, directory: &Directory) -> Vec<String> {
+        parse_hosts(&directory.text(self.setting())).unwrap_or_default()
+    }
+
+    /// Returns the setting that names the lists of this kind.
+    pub const fn setting(self) -> &'static str {
+        match self {
+            Self::Addresses => key::FILTER_DNSBLS,
+            Self::Domains => key::FILTER_URIBLS,
+        }
+    }
+
     /// Returns the test entry that every list must contain, and the one that no list may contain.
     const fn test_entries(self) -> (&'static str, &'static str) {
         match self {
@@ -59,31 +94,34 @@ type DnsblProblem = Option<String>;
 pub struct DnsblClient(Mutex<HashMap<String, (Instant, DnsblProblem)>>);
 
 impl DnsblClient {
-    /// Returns the zones that list the client's address.
+    /// Returns the listings of the client's address.
     pub async fn check_address(
         &self,
         dns: &TokioResolver,
         zones: &[String],
         client: IpAddr,
         deadline: Instant,
-    ) -> Vec<String> {
+    ) -> Vec<Listing> {
         let name = reverse_address(client);
         let queries = zones
             .iter()
             .map(|zone| self.is_listed(dns, DnsblKind::Addresses, zone, &name, deadline));
         let answers = join_all(queries).await;
         let listed = zones.iter().zip(answers).filter(|(_, listed)| *listed);
-        listed.map(|(zone, _)| zone.clone()).collect()
+        let kind = DnsblKind::Addresses;
+        listed
+            .map(|(zone, _)| Listing { kind, zone: zone.clone(), entry: client.to_string() })
+            .collect()
     }
 
-    /// Returns the link hosts that at least one of the zones lists.
+    /// Returns one listing for each zone that lists any of the link hosts.
     pub async fn check_hosts(
         &self,
         dns: &TokioResolver,
         zones: &[String],
         hosts: &[String],
         deadline: Instant,
-    ) -> Vec<String> {
+    ) -> Vec<Listing> {
         let pairs: Vec<_> = zones
             .iter()
             .flat_map(|zone| hosts.iter().take(MAX_HOSTS).map(move |host| (zone, host)))
@@ -93,8 +131,13 @@ impl DnsblClient {
             .map(|(zone, host)| self.is_listed(dns, DnsblKind::Domains, zone, host, deadline));
         let answers = join_all(queries).await;
         let listed = pairs.into_iter().zip(answers).filter(|(_, listed)| *listed);
-        let mut found: Vec<String> = listed.map(|((_, host), _)| host.clone()).collect();
-        found.dedup();
+        let listing = |((zone, host), _): ((&String, &String), bool)| Listing {
+            kind: DnsblKind::Domains,
+            zone: zone.clone(),
+            entry: host.clone(),
+        };
+        let mut found: Vec<Listing> = listed.map(listing).collect();
+        found.dedup_by(|a, b| a.zone == b.zone);
         found
     }
 

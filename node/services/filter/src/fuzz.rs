@@ -4,7 +4,7 @@
 use std::io::Cursor;
 
 use futures_util::FutureExt;
-use posthouse_directory::{BayesTable, TrainingSample};
+use posthouse_directory::BayesModel;
 use posthouse_mime::Header;
 
 use crate::{
@@ -73,9 +73,11 @@ pub fn message(data: &[u8]) {
 
     assert!(attachments::inspect(data).iter().all(|file| !file.name.contains(char::is_control)));
 
-    let tokens = bayes::tokenize(data, &[7; 32]);
-    assert!(tokens.len() <= TrainingSample::MAX_TOKENS);
-    assert!(tokens.iter().all(|token| (*token as usize) < BayesTable::BUCKETS));
+    for model in BayesModel::ALL {
+        let tokens = bayes::tokenize(model, data, &[7; 32]);
+        assert!(tokens.len() <= model.max_tokens());
+        assert!(tokens.iter().all(|token| (*token as usize) < model.buckets()));
+    }
 
     let is_ours = |host: &str| host == "us.test";
     let stripped = auth_results::strip_forged(data, is_ours);
@@ -89,11 +91,74 @@ pub fn message(data: &[u8]) {
     assert!(Header::parse(stripped).all(auth_results::AUTHENTICATED_DOMAIN_FIELD).next().is_none());
 
     assert!(reports::parse(data).is_none_or(|report| report.rows.len() <= reports::MAX_ROWS));
+    modifications(data);
+}
+
+/// Checks that tagging the subject is reversible, and that removing attachments leaves the bytes
+/// around them as they are.
+fn modifications(data: &[u8]) {
+    use crate::subject_tag::{self, SubjectTag};
+
+    let message = [b"X-Posthouse-External: yes\r\n", data].concat();
+    let tags = Vec::from_iter(SubjectTag::new("SPAM"));
+    if let (None, Some(tagged)) =
+        (subject_tag::restore(&message), subject_tag::add(&message, &tags))
+    {
+        assert!(subject_tag::restore(&tagged) == Some(message), "{}", data.escape_ascii());
+    }
+    for part in attachments::inspect_all(data).into_iter().filter_map(|file| file.part).take(4) {
+        let around = data.get(..part.start).zip(data.get(part.end..));
+        let result =
+            attachments::remove(data, &[attachments::Removal { part, notice: "x".into() }]);
+        assert!(
+            around.is_some_and(|(head, tail)| result.starts_with(head) && result.ends_with(tail))
+        );
+    }
+}
+
+/// Returns the seeds for [`unpack`]: TNEF streams and a text with a uuencoded file.
+pub fn packed_files() -> Vec<Vec<u8>> {
+    use posthouse_mime::tnef::testing::{binary, file, message, stream, text};
+
+    let rtf = b"\0\0\0\0\x0c\0\0\0LZFu\0\0\0\0\x19\0\x04ab\x0d\x52\x0d\xb0";
+    let image = file("ü a.png", b"png", &[text(0x370e, "image/png"), text(0x3712, "1@x")]);
+    vec![
+        stream(&[message(&[binary(0x1013, b"<img src=\"cid:1@x\">")]), image]),
+        stream(&[message(&[binary(0x1009, rtf)]), file("a.exe.txt", b"text", &[])]),
+        b"Hello\r\nbegin 644 a.txt\r\n#86)C\r\n`\r\nend\r\n".to_vec(),
+    ]
+}
+
+/// Unpacks a message that has `data` as its `winmail.dat` or as its text, and returns whether it
+/// was changed. The other parts must stay as they are, and the result must contain nothing more
+/// harmful than the attachment policy has seen.
+pub fn unpack(data: &[u8]) -> bool {
+    use posthouse_mime::compose::{MimeWriter, TransferEncoding};
+
+    // The data must not be able to end its part.
+    let boundary = blake3::hash(data).to_hex();
+    let head =
+        format!("Content-Type: multipart/mixed; boundary={boundary}\r\n\r\n--{boundary}\r\n");
+    let tail = format!("\r\n--{boundary}\r\nContent-Type: a/b\r\n\r\nx\r\n--{boundary}--\r\n");
+    let part = match posthouse_mime::tnef::Tnef::parse(data) {
+        Some(_) => MimeWriter::new()
+            .field("Content-Type", "application/ms-tnef")
+            .body(TransferEncoding::Base64, data),
+        None => MimeWriter::new().verbatim_body(data),
+    };
+    let message = [head.as_bytes(), &part, tail.as_bytes()].concat();
+    let unpacker = attachments::Unpacker { tnef: true, uuencode: true };
+    let Some(unpacked) = unpacker.unpack(&message).map(|done| done.message) else { return false };
+    assert!(unpacked.starts_with(head.as_bytes()) && unpacked.ends_with(tail.as_bytes()));
+    let worst = |message| attachments::inspect(message).into_iter().map(|file| file.kind).max();
+    assert!(worst(&unpacked) <= worst(&message), "{}", data.escape_ascii());
+    true
 }
 
 /// Seed responses for each scanner protocol.
 pub const SCANNER_RESPONSES: &[&[u8]] = &[
     b"stream: Test.Ill FOUND\0",
+    b"ClamAV 1.4.3/27800/Wed Oct  1 08:26:31 2025\0",
     b"ICAP/1.0 200 OK\r\nEncapsulated: req-hdr=0, res-hdr=9\r\n\r\nGET / x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n4\r\nA: b\r\n5;x\r\n\r\n\r\nc\r\n0\r\n\r\n",
     b"ICAP/1.0 200 OK\r\nX-Infection-Found: Type=0; Threat=Test.Ill;\r\n\r\n",
     b"\0\0\0\x0dO\0\0\0\x06\0\0\0\0\0\0\x02\x6f\0\0\0\x01p\0\0\0\x01c\0\0\0\x08y550 no\0",
@@ -130,7 +195,9 @@ pub fn scanner_response(data: &[u8]) -> usize {
         assert!(parsed.is_some(), "nobody waits for who has hung up");
         parsed == Some(true)
     };
-    scanners.unwrap_or_default().into_iter().filter(is_parsed).count()
+    let stream = Box::new(tokio::io::join(Cursor::new(data.to_vec()), tokio::io::sink()));
+    let is_version = matches!(scan::query_clamd_version(stream).now_or_never(), Some(Ok(_)));
+    scanners.unwrap_or_default().into_iter().filter(is_parsed).count() + usize::from(is_version)
 }
 
 /// Returns `count` deterministic mutations of `seed`.

@@ -14,6 +14,7 @@
 //! | [`spam_score`] | scoring rules, each with a weight and a description |
 //! | [`rules`] | allow and block lists, administrator rules and Sieve |
 //! | [`dkim`] | DKIM signing of outbound mail |
+//! | [`subject_tag`] | tags such as `[SPAM]` in the subject |
 //! | [`verdict`] | the final decision for a message |
 //! | [`verdict_header`] | reading the verdict back from a delivered message |
 //! | [`addresses`] | private and public IP addresses |
@@ -33,5 +34,6 @@ pub mod rules;
 pub mod scan;
 pub mod sender_auth;
 pub mod spam_score;
+pub mod subject_tag;
 pub mod verdict;
 pub mod verdict_header;

@@ -2,6 +2,7 @@
 //! Sieve.
 
 mod allow_block_lists;
+mod attachment_rules;
 mod condition;
 mod folders;
 mod mail_rules;
@@ -23,6 +24,7 @@ use uuid::Uuid;
 pub use allow_block_lists::{
     ListMatch, SenderIdentity, SenderList, resolved_sender_list, sender_list, set_sender_list,
 };
+pub use attachment_rules::AttachmentRules;
 pub use condition::{Condition, MatchType, RuleInput};
 pub use folders::{FileIntoTarget, find_folder, follow_folder_rename, parse_special_use};
 pub use mail_rules::{

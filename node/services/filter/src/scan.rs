@@ -1,10 +1,11 @@
-//! Clients for the external virus scanners and spam filters that an organisation already runs.
+//! Clients for the built-in ClamAV, and for external virus scanners and spam filters.
 //!
 //! A scanner that is down, slow or has no signature database neither loses mail nor delays it
 //! indefinitely. The message is deferred for a limited time, and is then accepted and marked as not
 //! scanned.
 
 mod address;
+mod builtin;
 mod clamav;
 mod icap;
 mod milter;
@@ -21,6 +22,9 @@ use tokio::time::{Instant, timeout_at};
 
 use address::ScannerStream;
 pub use address::{ScannerAddress, ScannerProtocol};
+pub use builtin::{BuiltinScanner, LAST_SUCCESS_FILE};
+pub(crate) use clamav::version as query_clamd_version;
+pub use clamav::{ClamdVersion, SignatureVersion};
 pub(crate) use spam_filter::query as query_spam_filter;
 pub use spam_filter::{ExternalScore, external_score};
 
@@ -64,6 +68,20 @@ pub enum ScanResult {
     Skipped(String),
 }
 
+impl ScanResult {
+    /// Combines the results of two scanners that must both scan a message. A scanner that is down
+    /// defers the message until it is skipped, and the other scanner's result then decides.
+    pub fn combine(self, other: Self) -> Self {
+        std::cmp::max_by_key(other, self, |result| match result {
+            Self::Skipped(_) => 0,
+            Self::Clean => 1,
+            Self::Unchecked(_) => 2,
+            Self::Deferred(_) => 3,
+            Self::Infected(_) => 4,
+        })
+    }
+}
+
 struct CachedScan {
     at: Instant,
     attempts: u32,
@@ -75,6 +93,8 @@ struct CachedScan {
 pub struct Scanners {
     cache: Mutex<HashMap<[u8; 32], CachedScan>>,
     outage: Mutex<Option<ScannerOutage>>,
+    /// The set of scanners from which the last response came.
+    responded: Mutex<Vec<ScannerAddress>>,
 }
 
 /// A period during which none of a set of scanners has responded.
@@ -123,6 +143,7 @@ impl Scanners {
             match timeout_at(now + share, query).await {
                 Ok(Ok(result)) => {
                     *self.outage.lock() = None;
+                    scanners.clone_into(&mut self.responded.lock());
                     self.record_attempt(hash, Some(result.clone()));
                     return result;
                 }
@@ -173,6 +194,15 @@ impl Scanners {
         (one.at, one.result) = (Instant::now(), result);
         one.attempts += 1;
         one.attempts
+    }
+
+    /// Returns whether one of these scanners responded to the last request, or `None` if there has
+    /// been no request to them.
+    pub fn responds(&self, scanners: &[ScannerAddress]) -> Option<bool> {
+        match self.current_outage(scanners) {
+            Some(_) => Some(false),
+            None => (*self.responded.lock() == scanners).then_some(true),
+        }
     }
 
     /// Returns how long none of these scanners has responded, and the last error. An outage that

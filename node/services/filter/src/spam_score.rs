@@ -1,11 +1,19 @@
 //! Computes the spam score of inbound mail. Each rule has a name, a weight and a description, and
 //! the score is the sum of the weights of the rules that match.
 
+mod config;
+mod content;
+
 use std::{borrow::Cow, net::IpAddr};
 
 use posthouse_mime::{Header, MailAddress, MessageStructure, decode_words};
 
-use crate::sender_auth::{AuthResult, ConnectionInfo, DkimCheck, DmarcPolicy, SenderAuth};
+use crate::{
+    dnsbl::Listing,
+    sender_auth::{AuthResult, ConnectionInfo, DkimCheck, DmarcPolicy, SenderAuth},
+};
+pub use config::{ListOptions, ScoringConfig};
+use content::ContentFeatures;
 
 /// A score or weight, in tenths of a point.
 pub type Points = i32;
@@ -42,9 +50,11 @@ pub struct ScoreInputs {
     pub replies_to_colleague: bool,
     /// A `From` field has an address in a local domain.
     pub has_local_from: bool,
-    /// The number of DNSBLs that list the client.
+    /// The listings of the client and of the link hosts.
+    pub listings: Vec<Listing>,
+    /// The number of DNSBLs without a score of their own that list the client.
     pub dnsbl_hits: usize,
-    /// The number of link hosts that a DNSBL lists.
+    /// The number of URI block lists without a score of their own that list a link host.
     pub uri_dnsbl_hits: usize,
     /// The spam probability from the Bayes classifier, between 0 and 1.
     pub bayes_probability: Option<f64>,
@@ -63,6 +73,8 @@ pub struct RuleContext<'a> {
     is_list: bool,
     is_via_signed_list: bool,
     html: HtmlFeatures,
+    content: ContentFeatures,
+    has_malformed_id: bool,
 }
 
 struct Rule {
@@ -123,6 +135,28 @@ rules! {
         |f| f.html.has_hidden_text;
     "only-image" 10 "The message contains images and very little text."
         |f| f.html.images > 0 && f.html.letters < 100;
+    "malformed-id" 10 "The Message-ID field contains no domain."
+        |f| f.has_malformed_id;
+    "obfuscated-subject" 20 "The subject is padded with spaces or has invisible characters inside words."
+        |f| content::is_obfuscated(&f.subject);
+    "lookalike-letters" 20 "A word in the subject or the display name mixes Latin and Cyrillic letters."
+        |f| content::has_lookalike_letters(&f.subject) || f.from.iter().filter_map(|one| one.name.as_deref()).any(|name| content::has_lookalike_letters(&decode_words(name)));
+    "loud-text" 10 "The text is mostly capitals."
+        |f| f.content.is_shouting;
+    "disguised-link" 20 "A link hides its host behind a user name or in percent-encoding."
+        |f| f.content.has_disguised_link;
+    "password-form" 25 "The message contains a form that asks for a password."
+        |f| f.content.has_password_field;
+    "advance-fee" 30 "The text has several phrases that are typical of advance-fee fraud."
+        |f| f.content.has_two_of(content::ADVANCE_FEE);
+    "account-threat" 15 "The text has several phrases that are typical of phishing."
+        |f| f.content.has_two_of(content::ACCOUNT_THREAT);
+    "extortion" 30 "The text has several phrases that are typical of extortion."
+        |f| f.content.has_two_of(content::EXTORTION);
+    "bulk-disclaimer" 20 "The text has several phrases with which unsolicited mail justifies itself."
+        |f| f.content.has_two_of(content::BULK_DISCLAIMER);
+    "sales-pitch" 15 "The text has several phrases that are typical of offers of drugs, loans or income."
+        |f| f.content.has_two_of(content::SALES_PITCH);
     "listed" 30 "The sending IP address is listed in a DNSBL."
         |f| f.inputs.dnsbl_hits == 1;
     "listed-twice" 60 "The sending IP address is listed in several DNSBLs."
@@ -146,13 +180,24 @@ pub fn rules_markdown() -> String {
     out
 }
 
+/// Returns the built-in rules with their default scores.
+pub fn builtin_rules() -> impl Iterator<Item = RuleHit> {
+    RULES.iter().map(Rule::hit)
+}
+
+impl Rule {
+    fn hit(&self) -> RuleHit {
+        RuleHit { name: self.name.into(), points: self.points, text: self.text.into() }
+    }
+}
+
 /// Returns the description of the built-in rule with this name.
 pub(crate) fn rule_description(name: &str) -> Option<&'static str> {
     RULES.iter().find(|rule| rule.name == name).map(|rule| rule.text)
 }
 
 /// Formats tenths of a point as a decimal number.
-pub(crate) fn format_points(points: Points) -> String {
+pub fn format_points(points: Points) -> String {
     let sign = if points < 0 { "-" } else { "" };
     format!("{sign}{}.{}", points.abs() / 10, points.abs() % 10)
 }
@@ -167,6 +212,7 @@ pub fn evaluate(
     let header = Header::parse(message);
     let envelope = MessageStructure::parse(header.bytes()).envelope;
     let text = |value: &Option<String>| decode_words(value.as_deref().unwrap_or_default());
+    let parsed = mail_parser::MessageParser::new().parse(message).unwrap_or_default();
     let facts = RuleContext {
         connection,
         sender,
@@ -174,19 +220,16 @@ pub fn evaluate(
         subject: text(&envelope.subject),
         has_date: envelope.date.is_some(),
         has_id: envelope.message_id.is_some(),
+        has_malformed_id: envelope.message_id.as_ref().is_some_and(|id| !id.contains('@')),
         is_list: header.all("List-Id").next().is_some(),
         is_via_signed_list: sender.is_via_signed_list(&header),
         from: envelope.from,
         reply_to: header.all("Reply-To").next().map(|_| envelope.reply_to).unwrap_or_default(),
-        html: HtmlFeatures::from_message(message),
+        html: HtmlFeatures::from_message(&parsed),
+        content: ContentFeatures::from_message(&parsed),
     };
     let holds = |rule: &&Rule| (rule.holds)(&facts);
-    let reason = |rule: &Rule| RuleHit {
-        name: Cow::Borrowed(rule.name),
-        points: rule.points,
-        text: Cow::Borrowed(rule.text),
-    };
-    RULES.iter().filter(holds).map(reason).collect()
+    RULES.iter().filter(holds).map(Rule::hit).collect()
 }
 
 impl RuleContext<'_> {
@@ -308,10 +351,9 @@ impl HtmlFeatures {
     /// Maximum number of bytes that are examined in one part.
     const MAX_TEXT: usize = 256 << 10;
 
-    fn from_message(message: &[u8]) -> Self {
+    fn from_message(message: &mail_parser::Message<'_>) -> Self {
         let mut features = Self::default();
-        let parsed = mail_parser::MessageParser::new().parse(message);
-        for part in parsed.iter().flat_map(|parsed| &parsed.parts) {
+        for part in &message.parts {
             match &part.body {
                 mail_parser::PartType::Html(html) => {
                     features.scan_html(html.get(..Self::MAX_TEXT).unwrap_or(html))
@@ -427,6 +469,20 @@ mod tests {
             ("Subject: Lunch\r\n\r\nAt noon?\r\n", ""),
             ("Subject: LAST CHANCE TO WIN\r\n\r\nx\r\n", "loud-subject"),
             ("Reply-To: a@elsewhere.test\r\n\r\nx\r\n", "reply-elsewhere"),
+            ("Subject: Offer              x7\r\n\r\nx\r\n", "obfuscated-subject"),
+            ("Subject: In\u{200b}voice\r\n\r\nx\r\n", "obfuscated-subject"),
+            ("Subject: Your P\u{430}yment\r\n\r\nx\r\n", "lookalike-letters"),
+            ("Subject: Новости iPhoneа\r\n\r\nx\r\n", ""),
+            ("\r\nhttps://bank.test@evil.test/\r\n", "disguised-link"),
+            ("\r\nhttps://git@x.test/ and https://x.test/a.b@c\r\n", ""),
+            ("Content-Type: text/html\r\n\r\n<INPUT type = 'password'>", "password-form"),
+            ("\r\nPlease name your next of kin.\r\n", ""),
+            ("\r\nI am a Barrister, and you are the NEXT OF\r\nKIN.\r\n", "advance-fee"),
+            ("\r\nVerify your account or it will be suspended.\r\n", "account-threat"),
+            ("\r\nI recorded you with your webcam.\r\n", "extortion"),
+            ("\r\nThis is not spam but a one time mailing.\r\n", "bulk-disclaimer"),
+            ("\r\nBad credit? No credit check!\r\n", "sales-pitch"),
+            (format!("\r\n{}", "WIN NOW ".repeat(25)).as_str(), "loud-text"),
             ("Reply-To: a@news.x.test\r\n\r\nx\r\n", ""),
             (
                 "Content-Type: text/html\r\n\r\n<p>A letter that is long enough to be one, with a <a href=\"https://www.x.test/a\">www.x.test</a> link and more words than a picture has.\r\n",
@@ -447,6 +503,8 @@ mod tests {
                 "{more}"
             );
         }
+        let bare_id = PLAIN.replace("<1@x.test>", "1");
+        assert_eq!(matched_rules(&bare_id, &good, &ScoreInputs::default()), ["malformed-id"]);
         let other = PLAIN.replace("Anna <", "\"boss@example.test\" <");
         assert_eq!(
             matched_rules(&other, &good, &ScoreInputs::default()),

@@ -20,6 +20,9 @@ pub enum FilterAction {
     Accept,
     /// Deliver the message to the Junk folder.
     Junk,
+    /// Accept the message and hold it in the quarantine. While the cluster does not support the
+    /// quarantine, the message is rejected instead.
+    Hold,
     /// Reject the message, so that the sender is notified that it was not delivered.
     Reject,
 }
@@ -29,6 +32,8 @@ pub enum FilterAction {
 pub enum DmarcEnforcement {
     /// The policy is applied as published.
     Full,
+    /// Mail that fails is held in the quarantine.
+    Hold,
     /// Mail that fails is filed as junk but never rejected.
     QuarantineOnly,
     /// A failure only adds to the spam score.
@@ -42,6 +47,10 @@ pub struct Thresholds {
     pub junk: Option<Points>,
     /// The threshold for rejecting a message.
     pub reject: Option<Points>,
+    /// Whether a message that reaches `reject` is held instead of being rejected.
+    pub holds_spam: bool,
+    /// Whether a message with a virus is held instead of being rejected.
+    pub holds_viruses: bool,
     pub dmarc_enforcement: DmarcEnforcement,
 }
 
@@ -52,6 +61,8 @@ pub enum DecidedBy {
     SpamScore,
     /// The DMARC policy of this `From` domain, because the message failed DMARC.
     DmarcPolicy(String),
+    /// The SPF record of this domain, because the message failed SPF.
+    Spf(String),
     /// An allow or block list.
     SenderList,
     /// The administrator rule with this name.
@@ -92,6 +103,8 @@ pub struct FilterResults {
     pub trapped: bool,
     /// The DMARC policy that applies in place of the published one.
     pub policy_override: Option<DmarcPolicy>,
+    /// The action that the administrator has chosen, if the message failed SPF.
+    pub spf_action: Option<FilterAction>,
 }
 
 impl Verdict {
@@ -106,6 +119,7 @@ impl Verdict {
             virus,
             trapped,
             policy_override,
+            spf_action,
         } = results;
         let rated = mail_rules.scores.into_iter();
         reasons.extend(
@@ -121,15 +135,22 @@ impl Verdict {
             (*action == FilterAction::Reject).then(|| DecidedBy::Attachment(name.clone()))
         };
         let first = [
-            virus.map(|name| (FilterAction::Reject, DecidedBy::Virus(name))),
+            virus.map(|name| (hold_or_reject(thresholds.holds_viruses), DecidedBy::Virus(name))),
             attachment
                 .as_ref()
                 .and_then(refused)
                 .map(|decided_by| (FilterAction::Reject, decided_by)),
-            is(ListMatch::Allowed).then_some((FilterAction::Accept, DecidedBy::SenderList)),
             is(ListMatch::Blocked).then_some((FilterAction::Reject, DecidedBy::SenderList)),
+            rule(Decision::Reject)
+                .filter(|_| !is(ListMatch::Allowed))
+                .map(|by| (FilterAction::Reject, by)),
+            attachment
+                .clone()
+                .filter(|(action, _)| *action == FilterAction::Hold)
+                .map(|(action, name)| (action, DecidedBy::Attachment(name))),
+            is(ListMatch::Allowed).then_some((FilterAction::Accept, DecidedBy::SenderList)),
             rule(Decision::Accept).map(|decided_by| (FilterAction::Accept, decided_by)),
-            rule(Decision::Reject).map(|decided_by| (FilterAction::Reject, decided_by)),
+            rule(Decision::Hold).map(|decided_by| (FilterAction::Hold, decided_by)),
             rule(Decision::Junk).map(|decided_by| (FilterAction::Junk, decided_by)),
             trapped.then_some((FilterAction::Reject, DecidedBy::SpamTrap)),
         ];
@@ -141,6 +162,10 @@ impl Verdict {
                 (
                     thresholds.action_for_dmarc(sender.dmarc.outcome, policy),
                     DecidedBy::DmarcPolicy(sender.dmarc.domain.clone()),
+                ),
+                (
+                    spf_action.unwrap_or(FilterAction::Accept),
+                    DecidedBy::Spf(sender.spf.domain.clone()),
                 ),
                 attachment
                     .map_or((FilterAction::Accept, DecidedBy::SpamScore), |(action, name)| {
@@ -183,6 +208,7 @@ impl DecidedBy {
         Some(match self {
             Self::SpamScore => return None,
             Self::DmarcPolicy(domain) => format!("policy:{domain}"),
+            Self::Spf(domain) => format!("spf:{domain}"),
             Self::SenderList => "list".to_owned(),
             Self::Rule(name) => format!("rule:{name}"),
             Self::Attachment(name) => format!("file:{name}"),
@@ -195,7 +221,7 @@ impl DecidedBy {
     pub const fn cause(&self) -> &'static str {
         match self {
             Self::SpamScore => "rating",
-            Self::DmarcPolicy(_) => "policy",
+            Self::DmarcPolicy(_) | Self::Spf(_) => "policy",
             Self::SenderList => "list",
             Self::Rule(_) => "rule",
             Self::Attachment(_) => "attachment",
@@ -209,6 +235,7 @@ impl DecidedBy {
         match self {
             Self::SpamScore => "The spam score determined the result.".to_owned(),
             Self::DmarcPolicy(domain) => format!("The message fails the DMARC policy of {domain}."),
+            Self::Spf(domain) => format!("The message fails the SPF check of {domain}."),
             Self::SenderList => "The sender is on an allow or block list.".to_owned(),
             Self::Rule(name) => format!("The custom rule {name:?} determined the result."),
             Self::Attachment(name) => format!("The attachment {name:?} determined the result."),
@@ -224,16 +251,21 @@ impl FilterAction {
         match self {
             Self::Accept => "take",
             Self::Junk => "junk",
+            Self::Hold => "hold",
             Self::Reject => "refuse",
         }
     }
+}
+
+const fn hold_or_reject(holds: bool) -> FilterAction {
+    if holds { FilterAction::Hold } else { FilterAction::Reject }
 }
 
 impl Thresholds {
     fn action_for_score(&self, points: Points) -> FilterAction {
         let reaches = |limit: Option<Points>| limit.is_some_and(|limit| points >= limit);
         match () {
-            () if reaches(self.reject) => FilterAction::Reject,
+            () if reaches(self.reject) => hold_or_reject(self.holds_spam),
             () if reaches(self.junk) => FilterAction::Junk,
             () => FilterAction::Accept,
         }
@@ -242,6 +274,11 @@ impl Thresholds {
     fn action_for_dmarc(&self, outcome: AuthResult, policy: DmarcPolicy) -> FilterAction {
         match (outcome, policy, self.dmarc_enforcement) {
             (AuthResult::Fail, DmarcPolicy::Reject, DmarcEnforcement::Full) => FilterAction::Reject,
+            (
+                AuthResult::Fail,
+                DmarcPolicy::Reject | DmarcPolicy::Quarantine,
+                DmarcEnforcement::Hold,
+            ) => FilterAction::Hold,
             (AuthResult::Fail, DmarcPolicy::Reject, DmarcEnforcement::QuarantineOnly) => {
                 FilterAction::Junk
             }
@@ -270,10 +307,36 @@ mod tests {
     use super::*;
     use crate::sender_auth::{DmarcCheck, SpfCheck};
 
+    const THRESHOLDS: Thresholds = Thresholds {
+        junk: Some(60),
+        reject: Some(150),
+        holds_spam: false,
+        holds_viruses: false,
+        dmarc_enforcement: DmarcEnforcement::Full,
+    };
+
+    #[test]
+    fn held_mail_has_the_reason_that_users_are_least_able_to_release() {
+        let thresholds = Thresholds { holds_spam: true, holds_viruses: true, ..THRESHOLDS };
+        let mut results = FilterResults::default();
+        let decide = |results: &FilterResults| {
+            let verdict = Verdict::decide(&SenderAuth::unknown(), results.clone(), &thresholds);
+            (verdict.action, verdict.decided_by)
+        };
+        results.reasons.push(RuleHit::custom("rule", 150, "."));
+        assert_eq!(decide(&results), (FilterAction::Hold, DecidedBy::SpamScore));
+        results.mail_rules.decided = Some(("r".into(), Decision::Hold));
+        assert_eq!(decide(&results), (FilterAction::Hold, DecidedBy::Rule("r".into())));
+        results.list_match = Some(ListMatch::Allowed);
+        results.attachment = Some((FilterAction::Hold, "x.exe".into()));
+        assert_eq!(decide(&results), (FilterAction::Hold, DecidedBy::Attachment("x.exe".into())));
+        results.virus = Some("v".into());
+        assert_eq!(decide(&results), (FilterAction::Hold, DecidedBy::Virus("v".into())));
+    }
+
     #[test]
     fn action_follows_score_and_dmarc_enforcement() {
-        let thresholds =
-            |dmarc_enforcement| Thresholds { junk: Some(60), reject: Some(150), dmarc_enforcement };
+        let thresholds = |dmarc_enforcement| Thresholds { dmarc_enforcement, ..THRESHOLDS };
         for (outcome, policy, points, dmarc_enforcement, action, expect_dmarc) in [
             (
                 AuthResult::Pass,
@@ -397,8 +460,7 @@ mod tests {
                 policy: DmarcPolicy::Reject,
             },
         };
-        let thresholds =
-            Thresholds { junk: Some(60), reject: None, dmarc_enforcement: DmarcEnforcement::Full };
+        let thresholds = Thresholds { reject: None, ..THRESHOLDS };
         let rule =
             |decision| MailRuleResult { decided: Some(("r".into(), decision)), scores: vec![] };
         let none = FilterResults::default;

@@ -88,6 +88,7 @@ impl StoredVerdict {
     pub fn name(&self) -> Option<&str> {
         match &self.decided_by {
             DecidedBy::DmarcPolicy(name)
+            | DecidedBy::Spf(name)
             | DecidedBy::Rule(name)
             | DecidedBy::Attachment(name)
             | DecidedBy::Virus(name) => Some(name),
@@ -113,6 +114,7 @@ impl StoredVerdict {
 fn parse_decided_by(word: &str) -> DecidedBy {
     match word.split_once(':').unwrap_or((word, "")) {
         ("policy", name) => DecidedBy::DmarcPolicy(name.into()),
+        ("spf", name) => DecidedBy::Spf(name.into()),
         ("rule", name) => DecidedBy::Rule(name.into()),
         ("file", name) => DecidedBy::Attachment(name.into()),
         ("virus", name) => DecidedBy::Virus(name.into()),

@@ -23,12 +23,17 @@ pub(super) fn classify_with_content(name: &str, content: &[u8]) -> AttachmentKin
     classify_extensions(name, |extension| magic::matches_extension(content, extension))
 }
 
-fn classify_extensions(name: &str, is_confirmed: impl Fn(&str) -> bool) -> AttachmentKind {
+/// Returns the name under which a client would save the file, in lower case.
+pub(super) fn normalize(name: &str) -> String {
     let name: String =
         name.chars().filter(|c| !is_invisible(*c)).collect::<String>().to_lowercase();
     let name = name.trim_end_matches(|c: char| c == '.' || c.is_whitespace());
     // In the name of an NTFS alternate data stream, the file name comes first.
-    let name = name.rsplit(['/', '\\']).next().unwrap_or(name).split("::$").next().unwrap_or(name);
+    name.rsplit(['/', '\\']).next().unwrap_or(name).split("::$").next().unwrap_or(name).to_owned()
+}
+
+fn classify_extensions(name: &str, is_confirmed: impl Fn(&str) -> bool) -> AttachmentKind {
+    let name = normalize(name);
     let mut extensions = name.split('.').map(str::trim).skip(1);
     let last = extensions.clone().last().unwrap_or_default();
     let listed =

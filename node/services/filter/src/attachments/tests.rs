@@ -228,7 +228,7 @@ fn files_that_are_uuencoded_in_plain_text_are_checked() {
         assert!(files.iter().all(|file| file.kind == AttachmentKind::Executable), "{body}");
     }
     for data in crate::fuzz::mutated(file("a.txt", program).as_bytes(), 2_000) {
-        let decoded: usize = uuencode::files(&data).map(|(_, content)| content.len()).sum();
+        let decoded: usize = uuencode::files(&data).map(|file| file.content.len()).sum();
         assert!(decoded <= data.len(), "{data:?}");
     }
 }

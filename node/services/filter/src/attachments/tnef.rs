@@ -1,13 +1,8 @@
 //! Inspects `winmail.dat` (TNEF, MS-OXTNEF), which Outlook sends in place of attachments.
 
-use super::{AttachmentKind, Inspector, nested_name};
+use posthouse_mime::tnef::{Tnef, TnefAttachment};
 
-/// Attribute ids (MS-OXTNEF §2.1.3.3).
-const ATT_ATTACH_REND_DATA: u32 = 0x0006_9002;
-const ATT_ATTACH_TITLE: u32 = 0x0001_8010;
-const ATT_ATTACH_DATA: u32 = 0x0006_800f;
-/// The length of the signature and the key, in bytes.
-const HEADER_LENGTH: usize = 6;
+use super::{AttachmentKind, Inspector, file_names, nested_name, rule_name};
 
 /// Inspects every file in a TNEF stream.
 pub(super) fn inspect(
@@ -16,53 +11,32 @@ pub(super) fn inspect(
     bytes: &[u8],
     depth: usize,
 ) -> AttachmentKind {
-    let (mut rest, mut title, mut data) =
-        (bytes.get(HEADER_LENGTH..).unwrap_or_default(), String::new(), None);
-    let end = |inspector: &mut Inspector, title: &str, data: Option<&[u8]>| match data {
-        Some(data) => inspector.inspect_file(
-            &nested_name(name, title),
-            data,
-            AttachmentKind::Other,
-            depth + 1,
-        ),
-        None if title.is_empty() => {}
-        // The attachment's content is in MAPI properties, which are not parsed, so the file is
-        // reported as unchecked.
-        None => inspector.inspect_file(
-            &nested_name(name, title),
-            &[],
-            AttachmentKind::Unchecked,
-            depth + 1,
-        ),
-    };
-    while !rest.is_empty() {
-        let Some((id, value, after)) = parse_attribute(rest) else {
-            end(inspector, &title, data);
-            return AttachmentKind::Unchecked;
-        };
-        match id {
-            ATT_ATTACH_REND_DATA => {
-                end(inspector, &title, data.take());
-                title.clear();
-            }
-            ATT_ATTACH_TITLE => {
-                let text = value.split(|byte| *byte == 0).next().unwrap_or_default();
-                title = String::from_utf8_lossy(text).into_owned();
-            }
-            ATT_ATTACH_DATA => data = Some(value),
-            _ => {}
+    let Some(tnef) = Tnef::parse(bytes) else { return AttachmentKind::Unchecked };
+    for file in tnef.attachments.iter().filter(|one| one.content.is_some() || !one.name.is_empty())
+    {
+        let recorded = inspector.files.len();
+        let content = file.content.unwrap_or_default();
+        let name = nested_name(name, &file.name);
+        inspector.inspect_file(&name, content, declared_kind(file), depth + 1);
+        // A container is recorded after the files in it.
+        let own = inspector.files.iter_mut().skip(recorded).next_back();
+        if let Some(record) = own.filter(|_| inspector.lists_all) {
+            record.file_names.extend([rule_name(&file.name), rule_name(&file.short_name)]);
+            record.file_names.dedup();
+            record.media_types.extend(file.media_type.clone());
         }
-        rest = after;
     }
-    end(inspector, &title, data);
-    AttachmentKind::Other
+    if tnef.is_truncated { AttachmentKind::Unchecked } else { AttachmentKind::Other }
 }
 
-/// Parses one attribute, which consists of level, id, length, value and checksum. Returns the id,
-/// the value and the remaining bytes.
-fn parse_attribute(bytes: &[u8]) -> Option<(u32, &[u8], &[u8])> {
-    let number = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
-    let (id, length) = (number(1)?, number(5)? as usize);
-    let end = 9_usize.checked_add(length)?;
-    Some((id, bytes.get(9..end)?, bytes.get(end.checked_add(2)?..)?))
+/// Returns the most harmful kind that the names and the media type of a file indicate.
+fn declared_kind(file: &TnefAttachment<'_>) -> AttachmentKind {
+    let content = file.content.unwrap_or_default();
+    let names = [&file.name, &file.short_name];
+    let by_name = names.map(|name| file_names::classify_with_content(name, content));
+    let media_type = file.media_type.as_deref().and_then(|text| text.split_once('/'));
+    let by_type = media_type.map(|(kind, subtype)| file_names::classify_media_type(kind, subtype));
+    // An embedded object has no content that could be inspected.
+    let by_content = file.content.is_none().then_some(AttachmentKind::Unchecked);
+    by_name.into_iter().chain(by_type).chain(by_content).max().unwrap_or_default()
 }

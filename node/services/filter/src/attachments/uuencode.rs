@@ -1,24 +1,45 @@
 //! Finds files that are uuencoded within plain text. Outlook and Thunderbird show them as
 //! attachments, although they are not MIME parts.
 
-/// Returns the name and content of each file in the text.
+use std::ops::Range;
+
+pub(super) struct UuencodedFile {
+    pub(super) name: String,
+    pub(super) content: Vec<u8>,
+    /// The offsets of the file in the text, if it has its `end` line and no line is cut short.
+    pub(super) intact: Option<Range<usize>>,
+}
+
+/// Returns whether a message has a line that may begin a uuencoded file.
+pub fn may_be_present(message: &[u8]) -> bool {
+    memchr::memmem::find(message, b"\nbegin ").is_some()
+}
+
+/// Returns each file in the text.
 ///
 /// Prose can contain a `begin` line followed by capitals, so a file needs its `end` line or one
 /// complete data line.
-pub(super) fn files(text: &[u8]) -> impl Iterator<Item = (String, Vec<u8>)> {
-    let lines = text.split(|byte| *byte == b'\n');
-    let mut lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line)).peekable();
+pub(super) fn files(text: &[u8]) -> impl Iterator<Item = UuencodedFile> {
+    let lines = text.split_inclusive(|byte| *byte == b'\n').scan(0, |offset, raw| {
+        let range = *offset..*offset + raw.len();
+        *offset = range.end;
+        let line = raw.strip_suffix(b"\n").unwrap_or(raw);
+        Some((range, line.strip_suffix(b"\r").unwrap_or(line)))
+    });
+    let mut lines = lines.peekable();
     std::iter::from_fn(move || {
         loop {
-            let name = lines.find_map(file_name)?;
-            let (mut content, mut has_complete_line) = (Vec::new(), false);
-            while let Some(line) = lines.next_if(|line| is_data(line)) {
+            let (start, name) = lines.find_map(|(at, line)| Some((at.start, file_name(line)?)))?;
+            let (mut content, mut has_complete_line, mut is_intact) = (Vec::new(), false, true);
+            while let Some((_, line)) = lines.next_if(|(_, line)| is_data(line)) {
                 has_complete_line |= is_complete(line);
+                is_intact &= is_complete(line) || sextet(line, 0) == 0;
                 content.extend(decode_line(line));
             }
-            let has_end = lines.peek().is_some_and(|line| line.trim_ascii_end() == b"end");
-            if !content.is_empty() && (has_end || has_complete_line) {
-                return Some((name, content));
+            let end = lines.peek().filter(|(_, line)| line.trim_ascii_end() == b"end");
+            if !content.is_empty() && (end.is_some() || has_complete_line) {
+                let intact = end.filter(|_| is_intact).map(|(at, _)| start..at.end);
+                return Some(UuencodedFile { name, content, intact });
             }
         }
     })

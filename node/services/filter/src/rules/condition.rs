@@ -5,6 +5,7 @@ use std::{cell::OnceCell, net::IpAddr};
 
 use posthouse_directory::{network_group_names, parse_networks};
 use posthouse_mime::{Header, decode_words};
+use regex_automata::{meta::Regex, util::syntax};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -13,6 +14,11 @@ use crate::attachments::AttachmentKind;
 
 /// Maximum number of bytes of body text that are searched.
 const MAX_TEXT: usize = 256 << 10;
+/// Maximum length of a regular expression, in bytes.
+const MAX_REGEX_LENGTH: usize = 500;
+/// Maximum size of a compiled regular expression, in bytes. The engine never backtracks, so this
+/// limit and [`MAX_TEXT`] bound the time of a search.
+const MAX_REGEX_SIZE: usize = 256 << 10;
 
 /// How a value is compared. Comparisons ignore case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -34,6 +40,8 @@ pub enum MatchType {
     Missing,
     /// The message is larger than this number of KiB. Applies only to `size`.
     Over,
+    /// The field contains a match of a regular expression. Applies only to administrator rules.
+    Regex,
 }
 
 /// A condition that a message must meet.
@@ -43,7 +51,8 @@ pub struct Condition {
     /// The field to test: `from`, `to` (including Cc), `subject`, any other header field, `body` or
     /// `size`. Administrator rules can also test `sender` and `recipient` (from the envelope),
     /// `client` (IP addresses, networks and network groups), `attachment` (`program`, `macros`,
-    /// `encrypted`, `unchecked` or `page`) and `group` (the address of a local group or user).
+    /// `encrypted`, `unchecked` or `page`), `attachment-name` (a file name), `attachment-type` (a
+    /// MIME type) and `group` (the address of a local group or user).
     pub field: String,
     /// How the field is compared.
     pub how: MatchType,
@@ -114,8 +123,28 @@ impl<'a> RuleInput<'a> {
             "to" => self.values(&["To", "Cc"]),
             name => self.values(&[name]),
         };
-        let any = |test: fn(&str, &str) -> bool| values.iter().any(|value| test(value, &expected));
-        match condition.how {
+        Matcher::new(condition).matches(&values)
+    }
+}
+
+/// The comparison of a condition, prepared for repeated use.
+pub(super) struct Matcher {
+    how: MatchType,
+    expected: String,
+    regex: Option<Regex>,
+}
+
+impl Matcher {
+    pub(super) fn new(Condition { how, text, .. }: &Condition) -> Self {
+        let regex = (*how == MatchType::Regex).then(|| compile_regex(text).ok()).flatten();
+        Self { how: *how, expected: text.trim().to_lowercase(), regex }
+    }
+
+    /// Compares the values of a field, which must be in lower case.
+    pub(super) fn matches(&self, values: &[String]) -> bool {
+        let any =
+            |test: fn(&str, &str) -> bool| values.iter().any(|value| test(value, &self.expected));
+        match self.how {
             MatchType::Contains => any(|value, expected| value.contains(expected)),
             MatchType::Lacks => !any(|value, expected| value.contains(expected)),
             MatchType::Is => {
@@ -125,8 +154,26 @@ impl<'a> RuleInput<'a> {
             MatchType::Exists => !values.is_empty(),
             MatchType::Missing => values.iter().all(|value| value.is_empty()),
             MatchType::Over => false,
+            MatchType::Regex => self
+                .regex
+                .as_ref()
+                .is_some_and(|regex| values.iter().any(|one| regex.is_match(one.as_str()))),
         }
     }
+}
+
+fn compile_regex(pattern: &str) -> Result<Regex, String> {
+    if pattern.len() > MAX_REGEX_LENGTH {
+        return Err(format!("the regular expression is longer than {MAX_REGEX_LENGTH} bytes"));
+    }
+    Regex::builder()
+        .syntax(syntax::Config::new().case_insensitive(true))
+        .configure(Regex::config().nfa_size_limit(Some(MAX_REGEX_SIZE)))
+        .build(pattern.trim())
+        .map_err(|error| match error.syntax_error() {
+            Some(error) => error.to_string(),
+            None => "the regular expression is too complex; use fewer repetitions".to_owned(),
+        })
 }
 
 /// Returns the address in a field value that has a single address.
@@ -164,6 +211,16 @@ impl Condition {
         self.field.eq_ignore_ascii_case(field)
     }
 
+    /// Returns whether the condition tests the name or the media type of an attachment.
+    pub fn tests_file_name_or_type(&self) -> bool {
+        self.tests_field("attachment-name") || self.tests_field("attachment-type")
+    }
+
+    /// Returns whether the condition applies to each attached file instead of the whole message.
+    pub(super) fn tests_file(&self) -> bool {
+        self.tests_field("attachment") || self.tests_file_name_or_type()
+    }
+
     /// Returns an error message if the condition is invalid.
     pub fn validation_error(&self) -> Option<String> {
         let is_field = |c: char| c.is_ascii_graphic() && c != ':';
@@ -184,6 +241,7 @@ impl Condition {
             _ if needs_text && self.text.trim().is_empty() => {
                 Some(format!("the condition on {} needs a value to compare with", self.field))
             }
+            _ if self.how == MatchType::Regex => compile_regex(&self.text).err(),
             _ => None,
         }
     }
@@ -247,6 +305,8 @@ mod tests {
             ("subject", MatchType::Matches, "*a*g?b*", true),
             ("subject", MatchType::Lacks, "rechnung", true),
             ("body", MatchType::Contains, "schmidt", true),
+            ("body", MatchType::Regex, r"\bSchmi(dt|tt)\W", true),
+            ("subject", MatchType::Regex, r"^\S+$", false),
             ("x-empty", MatchType::Exists, "", true),
             ("x-empty", MatchType::Missing, "", true),
             ("x-other", MatchType::Missing, "", true),
@@ -264,6 +324,7 @@ mod tests {
         }
         let hostile = format!("{}b", "a".repeat(20_000));
         assert!(!wildcard_match(&hostile, &format!("{}c", "*a".repeat(200))));
+        assert!(!compile_regex("^(a+)+$").unwrap().is_match(hostile.as_str()));
     }
 
     #[test]
@@ -274,6 +335,9 @@ mod tests {
             ("from", MatchType::Contains, " "),
             ("size", MatchType::Over, "big"),
             ("client", MatchType::Is, "everybody"),
+            ("body", MatchType::Regex, "(open"),
+            ("body", MatchType::Regex, r"(a)\1"),
+            ("body", MatchType::Regex, "((a{100}){100}){100}"),
         ] {
             let condition = Condition { field: field.into(), how, text: text.into() };
             assert!(condition.validation_error().is_some(), "{condition:?}");

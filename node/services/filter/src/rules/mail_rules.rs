@@ -1,8 +1,8 @@
 //! Administrator rules for inbound mail. Evaluation stops at the first rule that accepts, junks or
 //! rejects the message, and continues after rules that only add points.
 //!
-//! A rule that names an attachment class applies only to such files. It overrides the setting for
-//! that class, and the message is otherwise filtered as usual.
+//! A rule with a condition on the class, name or media type of an attachment applies only to the
+//! matching files, and the message is otherwise filtered as usual.
 
 use std::collections::HashMap;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{Condition, RuleInput};
+use super::{AttachmentRules, Condition, MatchType, RuleInput};
 use crate::attachments::AttachmentKind;
 
 /// The action of a mail rule.
@@ -30,6 +30,10 @@ pub enum Decision {
     /// Only adds `points` to the spam score.
     #[serde(rename = "rate")]
     Score,
+    /// Holds the message in the quarantine.
+    Hold,
+    /// Replaces the matching attachment with a notice. Requires an attachment condition.
+    Remove,
 }
 
 /// An administrator's mail rule.
@@ -65,7 +69,22 @@ pub struct MailRuleResult {
     pub scores: Vec<(String, i32)>,
 }
 
+impl MailRuleResult {
+    /// Returns the names of all rules that matched.
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        let scored = self.scores.iter().map(|(name, _)| name);
+        scored.chain(self.decided.iter().map(|(name, _)| name))
+    }
+}
+
 impl MailRule {
+    /// Returns the minimum cluster level at which the rule may be stored.
+    pub fn level(&self) -> u32 {
+        let is_new = |one: &Condition| one.how == MatchType::Regex || one.tests_file_name_or_type();
+        let has_new_action = matches!(self.decision, Decision::Hold | Decision::Remove);
+        if has_new_action || self.conditions.iter().any(is_new) { 19 } else { 9 }
+    }
+
     /// Returns an error message if the rule is invalid.
     pub fn validation_error(&self) -> Option<String> {
         if self.name.trim().is_empty() || self.name.chars().any(char::is_control) {
@@ -80,8 +99,19 @@ impl MailRule {
                 self.name
             ));
         }
-        let only_attachments =
-            self.conditions.iter().all(|condition| condition.tests_field("attachment"));
+        if self.decision == Decision::Remove && !self.is_attachment_rule() {
+            return Some(format!(
+                "the rule {:?} removes attachments, so it needs an attachment condition",
+                self.name
+            ));
+        }
+        if self.sent && matches!(self.decision, Decision::Hold | Decision::Remove) {
+            return Some(format!(
+                "the rule {:?} applies to sent mail, so it cannot hold mail or remove attachments",
+                self.name
+            ));
+        }
+        let only_attachments = self.conditions.iter().all(Condition::tests_file);
         if self.any && self.is_attachment_rule() && !only_attachments {
             return Some(format!(
                 "the rule {:?} combines an attachment condition with other conditions, so it \
@@ -94,35 +124,30 @@ impl MailRule {
     }
 
     fn is_attachment_rule(&self) -> bool {
-        self.conditions.iter().any(|condition| condition.tests_field("attachment"))
+        self.conditions.iter().any(Condition::tests_file)
     }
 
-    fn covers_kind(&self, kind: AttachmentKind) -> bool {
+    pub(super) fn covers_kind(&self, kind: AttachmentKind) -> bool {
         let mut all = self.conditions.iter();
         all.any(|one| {
             one.tests_field("attachment") && AttachmentKind::from_name(&one.text) == Some(kind)
         })
     }
 
-    fn matches(
-        &self,
-        input: &RuleInput<'_>,
-        groups: &GroupMatches,
-        file: Option<AttachmentKind>,
-    ) -> bool {
+    /// Evaluates the conditions on the message. Conditions on files count as met, because
+    /// [`AttachmentRules`] evaluates them for each file.
+    fn matches(&self, input: &RuleInput<'_>, groups: &GroupMatches) -> bool {
         let mut all = self.conditions.iter();
         // A lenient rule favours the message, and its `group` condition matches only if all users
         // concerned are in the group. For any other rule, one member is enough. Adding a recipient
         // therefore neither evades a restriction nor extends an exemption to that recipient.
         let is_lenient = match self.decision {
             Decision::Accept => true,
-            Decision::Score => file.is_some() || self.points < 0,
-            Decision::Junk | Decision::Reject => false,
+            Decision::Score => self.is_attachment_rule() || self.points < 0,
+            Decision::Junk | Decision::Hold | Decision::Remove | Decision::Reject => false,
         };
         let holds = |condition: &Condition| match condition {
-            _ if condition.tests_field("attachment") => {
-                AttachmentKind::from_name(&condition.text) == file
-            }
+            _ if condition.tests_file() => true,
             _ if condition.tests_field("group") => {
                 groups.get(&condition.text).is_some_and(|all| *all || !is_lenient)
             }
@@ -177,9 +202,8 @@ impl ActiveMailRules {
     /// Evaluates all rules except the attachment rules.
     pub fn evaluate(&self, input: &RuleInput<'_>) -> MailRuleResult {
         let mut result = MailRuleResult::default();
-        let holds = |rule: &&MailRule| {
-            !rule.is_attachment_rule() && rule.matches(input, &self.groups, None)
-        };
+        let holds =
+            |rule: &&MailRule| !rule.is_attachment_rule() && rule.matches(input, &self.groups);
         for rule in self.rules.iter().filter(holds) {
             if rule.decision != Decision::Score {
                 result.decided = Some((rule.name.clone(), rule.decision));
@@ -190,14 +214,16 @@ impl ActiveMailRules {
         result
     }
 
-    /// Returns the first matching rule for an attachment of this class.
-    pub fn rule_for_attachment(
-        &self,
-        input: &RuleInput<'_>,
-        kind: AttachmentKind,
-    ) -> Option<&MailRule> {
-        let mut rules = self.rules.iter();
-        rules.find(|rule| rule.covers_kind(kind) && rule.matches(input, &self.groups, Some(kind)))
+    /// Returns whether a rule tests the name or the media type of attachments.
+    pub fn tests_file_names_or_types(&self) -> bool {
+        self.rules.iter().flat_map(|rule| &rule.conditions).any(Condition::tests_file_name_or_type)
+    }
+
+    /// Returns the attachment rules that can apply to the files of this message.
+    pub fn attachment_rules(&self, input: &RuleInput<'_>) -> AttachmentRules<'_> {
+        let applies =
+            |rule: &&MailRule| rule.is_attachment_rule() && rule.matches(input, &self.groups);
+        AttachmentRules::new(self.rules.iter().filter(applies))
     }
 }
 
@@ -224,7 +250,7 @@ pub fn set_mail_rules(rules: &[MailRule]) -> Change {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rules::MatchType;
+    use crate::attachments::Attachment;
 
     #[test]
     fn attachment_rule_applies_only_to_its_own_kind() {
@@ -240,8 +266,11 @@ mod tests {
         assert!(any.validation_error().is_some());
         let input = RuleInput::new(b"Subject: x\r\n\r\nx\r\n", [192, 0, 2, 1].into(), "", &[]);
         let rules = ActiveMailRules { rules: vec![any], ..ActiveMailRules::default() };
-        assert!(rules.rule_for_attachment(&input, AttachmentKind::Macros).is_some());
-        assert!(rules.rule_for_attachment(&input, AttachmentKind::Executable).is_none());
+        let rules = rules.attachment_rules(&input);
+        let file = |kind| Attachment { kind, ..Attachment::default() };
+        assert!(rules.for_kind(&file(AttachmentKind::Macros)).is_some());
+        assert!(rules.for_kind(&file(AttachmentKind::Executable)).is_none());
+        assert!(rules.for_name_or_type(&file(AttachmentKind::Executable)).is_none());
     }
 
     #[test]

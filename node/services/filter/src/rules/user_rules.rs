@@ -148,6 +148,9 @@ impl UserRule {
                 "user rules can test only the header, body and size of a message".to_owned(),
             ));
         }
+        if self.conditions.iter().any(|one| one.how == super::MatchType::Regex) {
+            return Err(rule_error("user rules cannot use regular expressions".to_owned()));
+        }
         if self.actions.is_empty() {
             return Err(rule_error("at least one action is required".to_owned()));
         }

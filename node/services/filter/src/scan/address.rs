@@ -73,6 +73,12 @@ impl ScannerAddress {
             .collect()
     }
 
+    /// Returns the address of a clamd that listens on this Unix socket.
+    pub(super) fn clamd_socket(path: &str) -> Self {
+        let (address, text) = (path.to_owned(), format!("clamd:{path}"));
+        Self { protocol: ScannerProtocol::Clamd, address, service: String::new(), text }
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let (scheme, rest) = text.split_once(':')?;
         let (_, protocol, port) = ScannerProtocol::ALL.iter().find(|(name, ..)| *name == scheme)?;

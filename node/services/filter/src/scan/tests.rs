@@ -127,15 +127,34 @@ async fn scanner_outage_defers_mail_for_a_limited_time() {
         async |max_outage| scanners.scan(&addresses, &scan_request(), max_outage, deadline()).await;
     assert!(matches!(scan(Some(Duration::from_secs(60))).await, ScanResult::Deferred(_)));
     assert!(matches!(scan(None).await, ScanResult::Deferred(_)));
+    assert_eq!(scanners.responds(&addresses), Some(false));
     assert!(scanners.current_outage(&addresses).is_some());
     assert!(matches!(scan(Some(Duration::ZERO)).await, ScanResult::Skipped(_)));
     // The next scanner in the list responds.
     let works = mock_server(&[0; 4], b"stream: OK\0").await;
     let addresses = ScannerAddress::parse_list(&format!("{closed}, clamd://{works}")).unwrap();
+    assert_eq!(scanners.responds(&addresses), None);
     let found = scanners.scan(&addresses, &scan_request(), None, deadline()).await;
+    assert_eq!(scanners.responds(&addresses), Some(true));
     assert_eq!((found, scanners.current_outage(&addresses)), (ScanResult::Clean, None));
     // The result is now cached.
     assert_eq!(scan(None).await, ScanResult::Clean);
+}
+
+#[test]
+fn one_clean_result_does_not_override_a_virus_or_an_outage_of_the_other_scanner() {
+    use ScanResult::{Clean, Deferred, Infected, Skipped, Unchecked};
+    let text = String::new;
+    for (winner, loser) in [
+        (Infected(text()), Deferred(text())),
+        (Infected(text()), Clean),
+        (Deferred(text()), Clean),
+        (Unchecked(text()), Clean),
+        (Clean, Skipped(text())),
+    ] {
+        assert_eq!(winner.clone().combine(loser.clone()), winner);
+        assert_eq!(loser.combine(winner.clone()), winner);
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,97 @@
+//! The scores, DNS block lists and training state of the spam filter. Scores are in tenths of a
+//! point.
+
+use std::collections::BTreeMap;
+
+use posthouse_filter::dnsbl::DnsblKind;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+/// The configuration and training state of the spam filter.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SpamFilterView {
+    pub rules: Vec<SpamRuleView>,
+    /// The lists in the settings `filter.dnsbl` and `filter.uribl`.
+    pub lists: Vec<DnsblEntry>,
+    /// Public lists that are not configured. They are never queried until they are added.
+    pub suggested_lists: Vec<DnsblSuggestion>,
+    /// Whether an administrator has decided to use no list.
+    pub lists_declined: bool,
+    pub training: Vec<SpamTrainingState>,
+    /// The number of legitimate messages that a domain's classifier needs before it is used.
+    pub required_ham: u32,
+    /// The number of spam messages that a domain's classifier needs before it is used.
+    pub required_spam: u32,
+}
+
+/// A built-in scoring rule.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SpamRuleView {
+    pub name: String,
+    pub description: String,
+    /// The score in tenths of a point. A rule with the score 0 is disabled.
+    pub score: i32,
+    pub default_score: i32,
+}
+
+/// A DNS block list.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DnsblEntry {
+    /// The DNS zone, including the access key if the list requires one.
+    pub zone: String,
+    pub kind: DnsblKind,
+    pub enabled: bool,
+    /// The score of a listing in tenths of a point. Without it, the rules `listed`, `listed-twice`
+    /// and `link-listed` apply.
+    pub score: Option<i32>,
+}
+
+/// A public DNS block list.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DnsblSuggestion {
+    pub zone: String,
+    pub kind: DnsblKind,
+    /// The operator's website, which has the terms of use.
+    pub website: String,
+}
+
+/// The state of a domain's Bayes classifier.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SpamTrainingState {
+    pub domain: Uuid,
+    pub name: String,
+    /// Whether the classifier has enough training to contribute to the spam score.
+    pub active: bool,
+    /// The number of legitimate messages trained.
+    pub ham: u32,
+    /// The number of spam messages trained.
+    pub spam: u32,
+    /// The number of messages that users have marked as not spam or moved out of Junk.
+    pub marked_ham: u32,
+    /// The number of messages that users have marked as spam or moved to Junk.
+    pub marked_spam: u32,
+}
+
+/// Changes to the spam filter. Whatever is not mentioned stays as it is.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct SpamFilterPatch {
+    /// Scores in tenths of a point, by rule name. `null` restores the default.
+    pub rules: BTreeMap<String, Option<i32>>,
+    /// Lists to add or change. By adding a list, you accept its operator's terms of use.
+    pub lists: Vec<DnsblEntry>,
+    pub lists_declined: Option<bool>,
+}
+
+/// The numbers of stored messages that were read for training.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct FolderTrainingResult {
+    pub ham: u32,
+    pub spam: u32,
+    /// The number of messages in all portions.
+    pub total: usize,
+    /// The offset of the next portion, or `null` if the training is complete.
+    pub next_offset: Option<usize>,
+}

@@ -1,0 +1,205 @@
+//! The scores, DNS block lists and training of the spam filter.
+
+use std::{collections::HashMap, sync::Arc};
+
+use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{
+    DnsblEntry, DnsblSuggestion, FolderTrainingResult, SpamFilterPatch, SpamFilterView,
+    SpamRuleView, SpamTrainingState,
+};
+use posthouse_directory::{BayesModel, Change, Directory, SettingChange, name};
+use posthouse_filter::{
+    bayes,
+    bayes_training::{FolderTraining, TrainingContext},
+    dnsbl::{DnsblKind, public_name},
+    spam_score::{ListOptions, RuleHit, ScoringConfig, builtin_rules},
+};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::domains;
+use crate::{
+    Caller, HttpContext, Input, Problem,
+    problem::{Params, PathParams},
+};
+
+/// The number of messages in one portion of the training, which must end before the HTTP timeout.
+const TRAINING_PORTION: usize = 200;
+
+const SUGGESTED_LISTS: [(&str, DnsblKind, &str); 5] = [
+    ("zen.spamhaus.org", DnsblKind::Addresses, "https://www.spamhaus.org/"),
+    ("bl.spamcop.net", DnsblKind::Addresses, "https://www.spamcop.net/"),
+    ("psbl.surriel.com", DnsblKind::Addresses, "https://psbl.org/"),
+    ("dbl.spamhaus.org", DnsblKind::Domains, "https://www.spamhaus.org/"),
+    ("multi.surbl.org", DnsblKind::Domains, "https://www.surbl.org/"),
+];
+
+/// Returns the rule scores, the DNS block lists and the training state of each domain.
+#[operation(GET "/spam-filter", Read, tag = "mail")]
+async fn get_spam_filter(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<Json<SpamFilterView>, Problem> {
+    view(&context.directory).await.map(Json)
+}
+
+/// Changes rule scores, and adds or changes DNS block lists. To remove a list, edit the setting
+/// `filter.dnsbl` or `filter.uribl`.
+#[operation(PATCH "/spam-filter", Full, tag = "mail")]
+async fn patch_spam_filter(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(patch): Input<SpamFilterPatch>,
+) -> Result<Json<SpamFilterView>, Problem> {
+    let directory = &context.directory;
+    let mut config = ScoringConfig::load(directory)?;
+    config.lists_declined = patch.lists_declined.unwrap_or(config.lists_declined);
+    let mut changes = set_lists(directory, &mut config, patch.lists)?;
+    for (name, score) in patch.rules {
+        if !builtin_rules().any(|rule| rule.name == name) {
+            return Err(Problem::invalid("rules", format!("there is no rule named {name:?}")));
+        }
+        match check_score("rules", score)? {
+            Some(score) => config.rules.insert(name, score),
+            None => config.rules.remove(&name),
+        };
+    }
+    changes.push(Change::put_unless_default(Uuid::nil(), &config));
+    directory.change(caller.actor, Change::All(changes)).await?;
+    view(directory).await.map(Json)
+}
+
+/// The portion of the training to run.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct TrainingPortion {
+    /// Reads 200 messages from this position. Begin with 0 and continue with `next_offset`. If this
+    /// is omitted, the request reads all messages, which can exceed the HTTP timeout.
+    offset: Option<usize>,
+}
+
+/// Trains a domain's Bayes classifier on the newest mail of its users: Junk as spam, and Sent and
+/// the read messages in the inbox as legitimate. A message that is already trained counts once.
+#[operation(POST "/domains/{id}/spam-training", Full, tag = "domains")]
+async fn train_spam_filter(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(TrainingPortion { offset }): Params<TrainingPortion>,
+) -> Result<Json<FolderTrainingResult>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    let training = TrainingContext {
+        directory: context.directory.clone(),
+        stores: context.stores.clone(),
+        env: context.env.clone(),
+    };
+    let portion = offset.map_or(0..usize::MAX, |at| at..at.saturating_add(TRAINING_PORTION));
+    if portion.start == 0 {
+        let text = format!("started to train the spam filter of {} on stored mail", domain.name);
+        context.directory.change(caller.actor, Change::Audit(text)).await?;
+    }
+    let end = portion.end;
+    let FolderTraining { read: [ham, spam], total } =
+        training.train_from_folders(domain.id, portion).await?;
+    Ok(Json(FolderTrainingResult { ham, spam, total, next_offset: (end < total).then_some(end) }))
+}
+
+/// Returns whether a list is in use, or an administrator has decided against lists.
+pub(super) fn has_decided_on_lists(directory: &Directory) -> bool {
+    ScoringConfig::load(directory).is_ok_and(|config| {
+        let is_used = |kind| !config.enabled_zones(directory, kind).is_empty();
+        config.lists_declined || DnsblKind::ALL.into_iter().any(is_used)
+    })
+}
+
+/// Records the options of the lists, and returns the changes that add new zones to the settings.
+fn set_lists(
+    directory: &Directory,
+    config: &mut ScoringConfig,
+    lists: Vec<DnsblEntry>,
+) -> Result<Vec<Change>, Problem> {
+    let mut zones = HashMap::from(DnsblKind::ALL.map(|kind| (kind, kind.zones(directory))));
+    for DnsblEntry { zone, kind, enabled, score } in lists {
+        let zone = name::domain(&zone).ok_or_else(|| {
+            Problem::invalid("lists", "the zone must be a host name such as zen.spamhaus.org")
+        })?;
+        let options = ListOptions { disabled: !enabled, score: check_score("lists", score)? };
+        config.lists.insert(zone.clone(), options);
+        let known = zones.entry(kind).or_default();
+        if !known.contains(&zone) {
+            known.push(zone);
+        }
+    }
+    config.lists.retain(|zone, _| zones.values().any(|known| known.contains(zone)));
+    let changed = zones.into_iter().filter(|(kind, zones)| *zones != kind.zones(directory));
+    let to_change = |(kind, zones): (DnsblKind, Vec<String>)| {
+        let value = Some(serde_json::Value::from(zones.join(", ")).to_string());
+        Change::Set(SettingChange { name: kind.setting().to_owned(), value })
+    };
+    Ok(changed.map(to_change).collect())
+}
+
+fn check_score(field: &'static str, score: Option<i32>) -> Result<Option<i32>, Problem> {
+    let range = -ScoringConfig::MAX_SCORE..=ScoringConfig::MAX_SCORE;
+    if score.is_some_and(|score| !range.contains(&score)) {
+        return Err(Problem::invalid(field, "a score must be between -100 and 100 points"));
+    }
+    Ok(score)
+}
+
+async fn view(directory: &Directory) -> Result<SpamFilterView, Problem> {
+    let config = ScoringConfig::load(directory)?;
+    let rule = |RuleHit { name, points, text }: RuleHit| SpamRuleView {
+        score: config.rules.get(name.as_ref()).copied().unwrap_or(points),
+        default_score: points,
+        name: name.into_owned(),
+        description: text.into_owned(),
+    };
+    let mut lists = Vec::new();
+    for kind in DnsblKind::ALL {
+        for zone in kind.zones(directory) {
+            let ListOptions { disabled, score } = config.options(&zone);
+            lists.push(DnsblEntry { zone, kind, enabled: !disabled, score });
+        }
+    }
+    let suggested_lists = SUGGESTED_LISTS
+        .into_iter()
+        .filter(|(zone, ..)| !lists.iter().any(|list| public_name(&list.zone) == *zone))
+        .map(|(zone, kind, website)| DnsblSuggestion {
+            zone: zone.into(),
+            kind,
+            website: website.into(),
+        })
+        .collect();
+    Ok(SpamFilterView {
+        rules: builtin_rules().map(rule).collect(),
+        lists,
+        suggested_lists,
+        lists_declined: config.lists_declined,
+        training: training_states(directory).await?,
+        required_ham: bayes::MIN_HAM,
+        required_spam: bayes::MIN_SPAM,
+    })
+}
+
+async fn training_states(directory: &Directory) -> Result<Vec<SpamTrainingState>, Problem> {
+    let mut states = Vec::new();
+    for domain in directory.domains().iter() {
+        let totals = directory.bayes_totals(domain.id).await;
+        let totals = totals.map_err(|error| Problem::internal(&error.to_string()))?;
+        let model = bayes::active_model(&totals);
+        let [ham, spam] = if model == Some(BayesModel::V2) { totals.v2 } else { totals.v1 };
+        let [marked_ham, marked_spam] = totals.marked;
+        states.push(SpamTrainingState {
+            domain: domain.id.0,
+            name: domain.name.to_string(),
+            active: model.is_some(),
+            ham,
+            spam,
+            marked_ham,
+            marked_spam,
+        });
+    }
+    Ok(states)
+}

@@ -1,0 +1,126 @@
+//! The `spam` commands: rule scores, DNS block lists and training.
+
+use anyhow::Result;
+use clap::Subcommand;
+use posthouse_api_types::{DnsblEntry, FolderTrainingResult, SpamFilterPatch, SpamFilterView};
+use posthouse_filter::{dnsbl::DnsblKind, spam_score::format_points};
+use serde_json::json;
+
+use crate::CliSession;
+
+#[derive(Debug, Subcommand)]
+pub enum SpamCommand {
+    /// Show the training state of each domain, users' markings and the DNS block lists.
+    Status,
+    /// List the built-in rules and their scores.
+    Rules,
+    /// Set the score of a built-in rule.
+    Score {
+        /// The name of the rule.
+        rule: String,
+        /// The score, such as 2.5. 0 disables the rule. Omit it to restore the default.
+        #[arg(allow_negative_numbers = true, value_parser = parse_score)]
+        score: Option<i32>,
+    },
+    /// Add or change a DNS block list. By adding a list, you accept its operator's terms of use.
+    Dnsbl {
+        /// The DNS zone of the list, such as zen.spamhaus.org.
+        zone: String,
+        /// Add it as a list of link domains (URIBL) instead of IP addresses.
+        #[arg(long)]
+        uribl: bool,
+        /// The score of a listing. Without this option the stored score is kept; a new list starts
+        /// with the built-in rules.
+        #[arg(long, allow_negative_numbers = true, value_parser = parse_score)]
+        score: Option<i32>,
+        /// Remove the list's own score and use the built-in rules.
+        #[arg(long, conflicts_with = "score")]
+        default_score: bool,
+        /// Keep the list, but do not query it.
+        #[arg(long)]
+        disable: bool,
+    },
+    /// Complete the go-live task for DNS block lists without adding a list.
+    NoDnsbl,
+    /// Train the Bayes classifier on the Junk, Sent and Inbox folders, such as after a migration.
+    Train {
+        /// The domain whose users' mail is read.
+        domain: String,
+    },
+}
+
+/// Parses points into tenths of a point.
+fn parse_score(text: &str) -> Result<i32, &'static str> {
+    let points = text.parse::<f64>().ok().filter(|points| points.abs() <= 100.0);
+    points.map(|points| (points * 10.0).round() as i32).ok_or("expected a number from -100 to 100")
+}
+
+pub(super) async fn spam(session: &CliSession, command: SpamCommand) -> Result<()> {
+    let view = session.get_as::<SpamFilterView>("spam-filter").await?;
+    let mut patch = SpamFilterPatch::default();
+    match command {
+        SpamCommand::Status | SpamCommand::Rules if session.json => {
+            return session.print_object(&view.json);
+        }
+        SpamCommand::Status => {
+            print_status(&view);
+            return Ok(());
+        }
+        SpamCommand::Rules => {
+            print_rules(&view);
+            return Ok(());
+        }
+        SpamCommand::Train { domain } => return train(session, &domain).await,
+        SpamCommand::Score { rule, score } => patch.rules = [(rule, score)].into(),
+        SpamCommand::NoDnsbl => patch.lists_declined = Some(true),
+        SpamCommand::Dnsbl { zone, uribl, score, default_score, disable } => {
+            let lists = view.lists.iter().map(|list| (&list.zone, list.kind));
+            let mut known = lists.chain(view.suggested_lists.iter().map(|it| (&it.zone, it.kind)));
+            let given = if uribl { DnsblKind::Domains } else { DnsblKind::Addresses };
+            let kind = known.find(|it| it.0.eq_ignore_ascii_case(&zone)).map_or(given, |it| it.1);
+            let stored = view.lists.iter().find(|list| list.zone.eq_ignore_ascii_case(&zone));
+            let score = score.or(stored.and_then(|list| list.score)).filter(|_| !default_score);
+            patch.lists.push(DnsblEntry { zone, kind, enabled: !disable, score });
+        }
+    }
+    session
+        .print_success("The spam filter was changed.", &session.patch("spam-filter", &patch).await?)
+}
+
+fn print_status(view: &SpamFilterView) {
+    for state in &view.training {
+        say!("{}: {}", state.name, if state.active { "active" } else { "not active yet" });
+        say!("  legitimate messages trained: {} ({} required)", state.ham, view.required_ham);
+        say!("  spam messages trained: {} ({} required)", state.spam, view.required_spam);
+        say!("  marked by users: {} as spam, {} as not spam", state.marked_spam, state.marked_ham);
+    }
+    for list in &view.lists {
+        let score = list.score.map_or("default".to_owned(), format_points);
+        let state = if list.enabled { "enabled" } else { "disabled" };
+        say!("{}: {state}, score {score}", list.zone);
+    }
+    for list in &view.suggested_lists {
+        say!("{}: not added; terms of use at {}", list.zone, list.website);
+    }
+}
+
+fn print_rules(view: &SpamFilterView) {
+    for rule in &view.rules {
+        say!("{:22} {:>6}  {}", rule.name, format_points(rule.score), rule.description);
+    }
+}
+
+async fn train(session: &CliSession, domain: &str) -> Result<()> {
+    let path = format!("domains/{}/spam-training", session.id("domains", domain).await?);
+    let (mut ham, mut spam, mut next) = (0, 0, Some(0));
+    while let Some(offset) = next {
+        let path = format!("{path}?offset={offset}");
+        let done = session.post_as::<FolderTrainingResult>(&path, &json!({})).await?;
+        (ham, spam, next) = (ham + done.ham, spam + done.spam, done.next_offset);
+        if let Some(position) = next.filter(|_| !session.json) {
+            say!("{position} of {} messages", done.total);
+        }
+    }
+    let text = format!("{ham} legitimate and {spam} spam messages were read.");
+    session.print_success(&text, &json!({ "ham": ham, "spam": spam }))
+}

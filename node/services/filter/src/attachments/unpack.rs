@@ -1,0 +1,244 @@
+//! Converts the files in `winmail.dat` and uuencoded files into MIME parts.
+//!
+//! The part that contains them is replaced with a `multipart/mixed` part, and all other bytes of
+//! the message stay as they are. The decoders are those of the inspector, so that the attachment
+//! policy has seen every file that is unpacked.
+
+#[cfg(test)]
+mod tests;
+
+use memchr::memmem;
+use posthouse_directory::{Directory, key};
+use posthouse_mime::{
+    BodyPart, Field, Fields, MessageStructure,
+    compose::{MimeWriter, TransferEncoding},
+    tnef::{Tnef, TnefAttachment, TnefBody, TnefBodyFormat},
+};
+
+use super::{MAX_FILES, MAX_NAME, decode_body, uuencode};
+
+/// The maximum size of a converted message, which is the largest that the store accepts, less room
+/// for delivery fields.
+const MAX_SIZE: usize = 255 << 20;
+/// The start of an ASCII armour header line (RFC 9580 §6.2.1).
+const PGP_ARMOUR: &str = "-----BEGIN PGP ";
+/// The suffixes of the `Content-*` fields that describe the body of a single part.
+const BODY_FIELDS: [&str; 7] =
+    ["type", "transfer-encoding", "disposition", "description", "id", "md5", "length"];
+
+/// The conversions that are enabled.
+#[derive(Clone, Copy, Debug)]
+pub struct Unpacker {
+    pub tnef: bool,
+    pub uuencode: bool,
+}
+
+/// A converted message.
+#[derive(Debug)]
+pub struct Unpacked {
+    pub message: Vec<u8>,
+    /// A sentence for message tracking.
+    pub note: &'static str,
+}
+
+/// The content that replaces one part.
+struct Conversion {
+    /// The body that remains under the part's own header, or `None` if the part is dropped.
+    remainder: Option<Vec<u8>>,
+    new_parts: Vec<Vec<u8>>,
+    note: &'static str,
+}
+
+impl Unpacker {
+    pub fn from_settings(directory: &Directory) -> Self {
+        Self {
+            tnef: directory.flag(key::ATTACHMENTS_UNPACK_TNEF),
+            uuencode: directory.flag(key::ATTACHMENTS_UNPACK_UUENCODE),
+        }
+    }
+
+    /// Returns whether [`Self::unpack`] may change the message. This check is fast.
+    pub fn may_apply(self, message: &[u8]) -> bool {
+        let marks = ["ms-tnef", "MS-TNEF", "winmail.dat", "Winmail.dat", "WINMAIL.DAT"];
+        self.tnef && marks.iter().any(|mark| memmem::find(message, mark.as_bytes()).is_some())
+            || self.uuencode && uuencode::may_be_present(message)
+    }
+
+    /// Converts the first `winmail.dat`, or else the first text with uuencoded files. Returns
+    /// `None` if the message must stay as it is. The time and the memory are linear in the size of
+    /// the message, and this function must not run on the async runtime.
+    pub fn unpack(self, message: &[u8]) -> Option<Unpacked> {
+        let (structure, is_complete) = MessageStructure::parse_checked(message);
+        let mut leaves = Vec::new();
+        collect_leaves(&structure.root, &mut leaves).filter(|()| is_complete)?;
+        let texts = || leaves.iter().copied().filter(|part| is_body_text(part));
+        let text: String = texts().map(|part| part.text(message)).collect();
+        if text.contains(PGP_ARMOUR) {
+            return None;
+        }
+        let (part, conversion) = match leaves.iter().find(|part| self.tnef && is_tnef(part)) {
+            Some(part) => (*part, convert_tnef(message, part, &text)?),
+            None if !self.uuencode => return None,
+            None => texts().find_map(|part| Some((part, convert_uuencode(message, part)?)))?,
+        };
+        let note = conversion.note;
+        let before = message.get(..part.header as usize)?;
+        let after = message.get(part.end as usize..)?;
+        let message = [before, &replacement(message, part, conversion)?, after].concat();
+        (message.len() <= MAX_SIZE).then_some(Unpacked { message, note })
+    }
+}
+
+/// Collects the parts that have no children, without entering attached messages. Returns `None` if
+/// a part is signed or encrypted.
+fn collect_leaves<'a>(part: &'a BodyPart, leaves: &mut Vec<&'a BodyPart>) -> Option<()> {
+    match (part.kind.as_str(), part.subtype.as_str()) {
+        ("multipart", "signed" | "encrypted") | (_, "pkcs7-mime" | "x-pkcs7-mime") => return None,
+        _ if part.children.is_empty() => leaves.push(part),
+        _ => {}
+    }
+    part.children.iter().try_for_each(|child| collect_leaves(child, leaves))
+}
+
+fn is_body_text(part: &BodyPart) -> bool {
+    let is_text = part.kind == "text" && matches!(part.subtype.as_str(), "plain" | "html");
+    is_text && part.file_name().is_none()
+}
+
+fn is_tnef(part: &BodyPart) -> bool {
+    let is_named = || part.file_name().is_some_and(|name| name.eq_ignore_ascii_case("winmail.dat"));
+    part.message.is_none() && (part.subtype.ends_with("ms-tnef") || is_named())
+}
+
+/// Converts a TNEF part. `text` is the body text that the message has outside of it.
+fn convert_tnef(message: &[u8], part: &BodyPart, text: &str) -> Option<Conversion> {
+    let encoded = message.get(part.body as usize..part.end as usize)?;
+    let content = decode_body(encoded, &part.encoding);
+    let tnef = Tnef::parse(&content)?;
+    let body = tnef.body();
+    if tnef.is_signed_or_encrypted() || body.as_ref().is_some_and(|b| b.text.contains(PGP_ARMOUR)) {
+        return None;
+    }
+    let adds_body = text.trim().is_empty();
+    let is_lossless = tnef.has_only_files_and_body()
+        && body.as_ref().is_none_or(|body| match body.format {
+            TnefBodyFormat::Plain => adds_body || essence(text).contains(&essence(&body.text)),
+            TnefBodyFormat::Html => adds_body,
+            TnefBodyFormat::Rtf => false,
+        });
+    let mut files: Vec<_> = tnef.attachments.iter().filter(|file| !file.is_object).collect();
+    let body = body.filter(|body| adds_body && !body.text.trim().is_empty());
+    let body = body.map(|body| body_part(&body, &mut files));
+    let files = files.into_iter().filter_map(|file| file_part(file, "attachment"));
+    let new_parts: Vec<_> = body.into_iter().chain(files).collect();
+    let note = match is_lossless {
+        true => "winmail.dat was unpacked.",
+        false => "winmail.dat was unpacked and kept, because not all of it could be converted.",
+    };
+    let remainder = (!is_lossless).then(|| encoded.to_vec());
+    (!new_parts.is_empty()).then_some(Conversion { remainder, new_parts, note })
+}
+
+/// Returns the letters and digits of a text, which survive rewrapping.
+fn essence(text: &str) -> String {
+    text.replace(|c: char| !c.is_alphanumeric(), "")
+}
+
+/// Writes the body. An HTML body takes the files that it displays out of `files`.
+fn body_part(body: &TnefBody, files: &mut Vec<&TnefAttachment<'_>>) -> Vec<u8> {
+    let is_html = body.format == TnefBodyFormat::Html;
+    let media_type = if is_html { "text/html" } else { "text/plain" };
+    let lines: Vec<&str> = body.text.lines().collect();
+    let text = MimeWriter::new()
+        .parameter_field("Content-Type", media_type, &[("charset", "utf-8")])
+        .body(TransferEncoding::Base64, lines.join("\r\n").as_bytes());
+    let is_id = |c: char| c.is_ascii_graphic() && !"\"')>".contains(c);
+    let references = body.text.split("cid:").skip(1).filter(|_| is_html).take(MAX_FILES);
+    let ids: Vec<_> = references.filter_map(|rest| rest.split(|c| !is_id(c)).next()).collect();
+    let is_displayed = |file: &mut &TnefAttachment<'_>| {
+        file.content_id.as_deref().is_some_and(|id| ids.contains(&id))
+    };
+    let displayed = files.extract_if(.., is_displayed).filter_map(|file| file_part(file, "inline"));
+    let mut parts: Vec<_> = displayed.collect();
+    if parts.is_empty() {
+        return text;
+    }
+    parts.insert(0, text);
+    MimeWriter::new().multipart("multipart/related; type=\"text/html\"", &boundary(&parts), parts)
+}
+
+fn file_part(file: &TnefAttachment<'_>, disposition: &str) -> Option<Vec<u8>> {
+    // A client would decode an encoded word into a name that the attachment policy has not seen.
+    let name = file.name.replace("=?", "=_").replace(|c: char| c == ':' || c.is_control(), "_");
+    let name = if name.is_empty() { "attachment" } else { &name };
+    // Composite types cannot be encoded in base64 (RFC 2045 §6.4).
+    let is_discrete =
+        |kind: &&str| !kind.starts_with("multipart/") && !kind.starts_with("message/");
+    let media_type = file.media_type.as_deref().filter(is_discrete);
+    let media_type = media_type.unwrap_or("application/octet-stream");
+    let mut writer = MimeWriter::new()
+        .parameter_field("Content-Type", media_type, &[("name", name)])
+        .parameter_field("Content-Disposition", disposition, &[("filename", name)]);
+    if let Some(id) = &file.content_id {
+        writer = writer.field("Content-ID", &format!("<{id}>"));
+    }
+    Some(writer.body(TransferEncoding::Base64, file.content?))
+}
+
+/// Moves the intact uuencoded files out of a plain text part that has no transfer encoding.
+fn convert_uuencode(message: &[u8], part: &BodyPart) -> Option<Conversion> {
+    let header = message.get(part.header as usize..part.body as usize)?;
+    // The inspector does not look for uuencoded files in a part with ambiguous fields.
+    let is_repeated = |name| Fields::new(header).filter(|field| field.is(name)).count() > 1;
+    let is_plain = part.subtype == "plain" && matches!(part.encoding.as_str(), "7bit" | "8bit");
+    if !is_plain || is_repeated("Content-Type") || is_repeated("Content-Disposition") {
+        return None;
+    }
+    let text = message.get(part.body as usize..part.end as usize)?;
+    let (mut remainder, mut new_parts, mut copied) = (Vec::new(), Vec::new(), 0);
+    for file in uuencode::files(text).take(MAX_FILES) {
+        let Some(range) = file.intact.filter(|_| file.name.len() <= MAX_NAME) else { continue };
+        let name = file.name.rsplit(['/', '\\']).next()?.to_owned();
+        let file = TnefAttachment { name, content: Some(&file.content), ..Default::default() };
+        new_parts.extend(file_part(&file, "attachment"));
+        remainder.extend(text.get(copied..range.start)?);
+        copied = range.end;
+    }
+    remainder.extend(text.get(copied..)?);
+    let note = "Uuencoded files were converted into attachments.";
+    (!new_parts.is_empty()).then_some(Conversion { remainder: Some(remainder), new_parts, note })
+}
+
+/// Writes the multipart that replaces `part`. If the part is the whole message, the fields that do
+/// not describe its body stay at the top. Returns `None` if the part's header is malformed.
+fn replacement(message: &[u8], part: &BodyPart, conversion: Conversion) -> Option<Vec<u8>> {
+    let header = message.get(part.header as usize..part.body as usize)?;
+    let fields = Fields::new(header).lines().map(Result::ok).collect::<Option<Vec<_>>>()?;
+    let is_root = part.header == 0;
+    let describes_body = |field: &&Field<'_>| {
+        let name = field.name.to_ascii_lowercase();
+        !is_root || name.strip_prefix("content-").is_some_and(|rest| BODY_FIELDS.contains(&rest))
+    };
+    let (inner, outer): (Vec<_>, Vec<_>) = fields.iter().partition(describes_body);
+    let raw = |fields: &[&Field<'_>]| fields.iter().map(|one| one.raw).collect::<Vec<_>>().concat();
+    let mut parts = conversion.new_parts;
+    if let Some(body) = conversion.remainder {
+        // Text stays in front of its attachments, and a kept winmail.dat follows its content.
+        let position = if is_body_text(part) { 0 } else { parts.len() };
+        parts.insert(position, [&raw(&inner), &b"\r\n"[..], &body].concat());
+    }
+    let mut writer = MimeWriter::new();
+    if is_root && !outer.iter().any(|field| field.is("MIME-Version")) {
+        writer = writer.field("MIME-Version", "1.0");
+    }
+    Some([raw(&outer), writer.multipart("multipart/mixed", &boundary(&parts), parts)].concat())
+}
+
+/// Returns a boundary that cannot occur in the parts, because it is their hash.
+fn boundary(parts: &[Vec<u8>]) -> String {
+    let mut hasher = blake3::Hasher::new();
+    for part in parts {
+        hasher.update(part);
+    }
+    format!("=_{:.32}", hasher.finalize().to_hex().as_str())
+}
