@@ -119,6 +119,9 @@ pub enum FolderUse {
     /// A hidden folder of recoverable items. Only [`crate::ExportRequest`] returns such folders.
     /// Requires cluster level 12.
     Recovery,
+    /// The hidden folder of held messages. Only [`crate::ExportRequest`] returns it. Requires
+    /// cluster level 18.
+    Quarantine,
 }
 
 /// A folder with its counters, which answer SELECT, STATUS and LIST without reading any item.

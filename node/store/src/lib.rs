@@ -25,6 +25,7 @@ mod moves;
 mod objects;
 mod peer;
 mod prepare;
+mod quarantine;
 mod read;
 mod recoverable_items;
 mod request;
@@ -60,6 +61,7 @@ pub use objects::*;
 pub use posthouse_mime::{
     BodyPart, MailAddress, MailEnvelope, MessageStructure, ObjectKind, ObjectMetadata,
 };
+pub use quarantine::*;
 pub use recoverable_items::*;
 pub use request::*;
 pub use response::*;

@@ -10,6 +10,7 @@ mod items;
 mod mailboxes;
 mod moves;
 mod objects;
+mod quarantine;
 mod quota;
 mod recoverable_items;
 mod response_cache;
@@ -272,6 +273,10 @@ impl ApplyContext<'_> {
             }
             AfterCopies { folders, request } => self.run_after_copies(&folders, *request, bodies),
             ChangeRecoverable { mailbox, change } => self.change_recoverable(mailbox, change),
+            ChangeQuarantine(change) => self.change_quarantine(change, &bodies),
+            SpoolBatches { delivery, envelope, relay, message: _ } => {
+                self.spool_batches(delivery, &envelope, &relay, &bodies)
+            }
             Moving(step) => self.move_step(step, &bodies),
             Archived { request, captures } => self.run_archived(*request, captures, bodies),
             ChangeArchive(change) => self.change_archive(change, &bodies),
@@ -290,6 +295,7 @@ impl ApplyContext<'_> {
             | Archive(_)
             | Request::Export(_)
             | Recoverable { .. }
+            | Quarantine(_)
             | FetchFlags { .. }
             | Sort { .. }
             | Thread { .. }

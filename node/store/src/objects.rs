@@ -274,9 +274,13 @@ pub enum ObjectChange {
 impl FolderUse {
     /// Returns whether folders with this use hold mail.
     pub fn is_mail(self) -> bool {
-        !matches!(
-            self,
-            Self::Calendar | Self::Tasks | Self::Contacts | Self::Notes | Self::Recovery
-        )
+        !self.is_hidden()
+            && !matches!(self, Self::Calendar | Self::Tasks | Self::Contacts | Self::Notes)
+    }
+
+    /// Returns whether folders with this use are hidden from all protocols and exempt from the
+    /// quota.
+    pub fn is_hidden(self) -> bool {
+        matches!(self, Self::Recovery | Self::Quarantine)
     }
 }

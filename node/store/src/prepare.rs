@@ -93,7 +93,9 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         }
         Request::Deliver { message, .. }
         | Request::DeliverOnce { message, .. }
+        | Request::SpoolBatches { message, .. }
         | Request::ChangeSubmission(crate::SubmissionChange::Add { message, .. })
+        | Request::ChangeQuarantine(crate::QuarantineChange::Hold { message, .. })
         | Request::DeliverTo { message, .. } => vec![take(message)],
         Request::ChangeArchive(crate::ArchiveChange::Import { bodies, .. }) => {
             std::mem::take(bodies)

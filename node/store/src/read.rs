@@ -12,6 +12,7 @@ pub(crate) mod header_cache;
 mod keywords;
 mod lru;
 mod objects;
+pub(crate) mod quarantine;
 pub(crate) mod recoverable_items;
 mod references;
 mod search;
@@ -67,17 +68,17 @@ pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, Oper
     }
 }
 
-/// Loads a folder of the mailbox by id, excluding recovery folders.
+/// Loads a folder of the mailbox by id, excluding hidden folders.
 pub(crate) fn folder(
     db: &Connection,
     mailbox: MailboxId,
     id: FolderId,
 ) -> Result<FolderRow, OperationError> {
     let found = any_folder(db, mailbox, id)?;
-    Ok(Some(found).filter(|row| !row.is_recovery_folder()).ok_or(Refusal::NoSuchFolder)?)
+    Ok(Some(found).filter(|row| !row.folder.purpose.is_hidden()).ok_or(Refusal::NoSuchFolder)?)
 }
 
-/// Loads a folder including recovery folders, for callers that copy a whole mailbox.
+/// Loads a folder including hidden folders, for callers that copy a whole mailbox.
 pub(crate) fn any_folder(
     db: &Connection,
     mailbox_id: MailboxId,

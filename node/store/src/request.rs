@@ -402,6 +402,23 @@ pub enum Request {
         /// The wrapped request, whose response is returned.
         request: Box<Request>,
     },
+
+    // --- level 18: must not be sent below `QUARANTINE_LEVEL` ---
+    /// Reads the quarantine.
+    Quarantine(crate::QuarantineQuery),
+    /// Holds messages in the quarantine or removes them from it.
+    ChangeQuarantine(crate::QuarantineChange),
+
+    // --- level 21: must not be sent while the cluster does not support mailing lists ---
+    /// Spools a message atomically as entries of at most [`Request::SPOOL_BATCH`] consecutive
+    /// recipients, once per `delivery`. The entries share one body and the delivery id. Returns
+    /// [`Response::Accepted`] with the last entry.
+    SpoolBatches {
+        delivery: DeliveryId,
+        envelope: Envelope,
+        relay: Vec<RelayRecipient>,
+        message: Message,
+    },
 }
 
 /// The operations of [`Request::ChangeFolder`].
@@ -469,7 +486,9 @@ impl Request {
             | Self::ObjectChanges { mailbox, .. }
             | Self::Recoverable { mailbox, .. }
             | Self::ChangeRecoverable { mailbox, .. }
+            | Self::Quarantine(crate::QuarantineQuery::Messages { mailbox, .. })
             | Self::ChangeObjects { mailbox, .. } => vec![*mailbox],
+            Self::ChangeQuarantine(change) => change.mailboxes(),
             Self::Audited { request, .. } | Self::AfterCopies { request, .. } => request.mailboxes(),
             Self::Deliver { local, .. } | Self::DeliverOnce { local, .. } => {
                 local.iter().map(|recipient| recipient.mailbox).collect()
@@ -484,9 +503,11 @@ impl Request {
             | Self::SpoolUpdate { .. }
             | Self::SpoolRetry { .. }
             | Self::SpoolRemove { .. }
+            | Self::SpoolBatches { .. }
             // These requests are addressed to a specific store.
             | Self::Sweep
             | Self::Submissions(_)
+            | Self::Quarantine(crate::QuarantineQuery::Mailboxes)
             | Self::Archive(_)
             | Self::ChangeArchive(_)
             | Self::ChangeSubmission(_)
@@ -531,6 +552,9 @@ impl Request {
     /// The maximum number of items that one request may flag, copy, move or expunge. A larger
     /// request is refused with [`Refusal::Limit`], so the caller must split it into batches.
     pub const MAX_ITEMS_PER_WRITE: usize = 20_000;
+    /// The maximum number of recipients in one entry of [`Request::SpoolBatches`]. Each delivery
+    /// result rewrites the recipients of its entry, so entries must be small.
+    pub const SPOOL_BATCH: usize = 100;
     /// The maximum number of messages in one [`Request::Append`].
     pub const MAX_MESSAGES: usize = 1000;
     /// The number of changed items after which [`Response::Changes`] stops at a modseq boundary,

@@ -151,6 +151,10 @@ pub enum Response {
     Recoverable(crate::RecoverableResponse),
     /// Held submissions, oldest first. Requires cluster level 15.
     HeldSubmissions(Vec<crate::HeldSubmission>),
+    /// The mailboxes that have messages in the quarantine. Requires cluster level 18.
+    QuarantineMailboxes(Vec<MailboxId>),
+    /// Messages in the quarantine, oldest first. Requires cluster level 18.
+    HeldMessages(Vec<crate::HeldMessage>),
 }
 
 /// The reason why a request was refused.

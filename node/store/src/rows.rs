@@ -3,6 +3,7 @@
 pub(crate) mod email;
 pub(crate) mod moves;
 pub(crate) mod object;
+pub(crate) mod quarantine;
 pub(crate) mod recovery_folder;
 
 use posthouse_cluster::{MachineError, Timestamp};
@@ -312,7 +313,7 @@ pub(crate) fn unsigned(value: i64) -> u64 {
     u64::try_from(value).unwrap_or(0)
 }
 
-const PURPOSES: [FolderUse; 12] = [
+const PURPOSES: [FolderUse; 13] = [
     FolderUse::None,
     FolderUse::Inbox,
     FolderUse::Drafts,
@@ -325,6 +326,7 @@ const PURPOSES: [FolderUse; 12] = [
     FolderUse::Contacts,
     FolderUse::Notes,
     FolderUse::Recovery,
+    FolderUse::Quarantine,
 ];
 
 /// Returns the database value of a special use.

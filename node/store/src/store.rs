@@ -342,6 +342,7 @@ impl Store {
             Request::Append { .. }
                 | Request::Deliver { .. }
                 | Request::DeliverOnce { .. }
+                | Request::SpoolBatches { .. }
                 | Request::DeliverTo { .. }
                 | Request::SpoolUpdate { .. }
                 | Request::ChangeSubmission(_)
@@ -409,6 +410,7 @@ impl Request {
                 | Self::Archive(_)
                 | Self::Export(_)
                 | Self::Recoverable { .. }
+                | Self::Quarantine(_)
                 | Self::FetchFlags { .. }
                 | Self::Sort { .. }
                 | Self::Thread { .. }

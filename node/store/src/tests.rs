@@ -10,6 +10,7 @@ mod mailbox_move;
 mod mailbox_transfer;
 mod model;
 mod objects;
+mod quarantine;
 mod reads;
 mod recoverable_items;
 mod response_cache;

@@ -73,6 +73,9 @@ fn messages<'a>(call: &'a Call) -> Vec<RequestMessage<'a>> {
         Request::DeliverOnce { delivery, envelope, local, relay, message } => {
             only(*delivery, &envelope.sender, &message.0, local.iter().collect(), relay)
         }
+        Request::SpoolBatches { delivery, envelope, relay, message } => {
+            only(*delivery, &envelope.sender, &message.0, Vec::new(), relay)
+        }
         Request::DeliverTo { delivery, envelope, local, relay, message } => {
             let local = local.iter().map(|placed| &placed.recipient).collect();
             only(*delivery, &envelope.sender, &message.0, local, relay)

@@ -30,8 +30,8 @@ const INVARIANTS: &[&str] = &[
         OR deleted <> (SELECT count(*) FROM items WHERE folder = f.id AND flags & 8 <> 0)
         OR uid_next <= (SELECT coalesce(max(uid), 0) FROM items WHERE folder = f.id)",
     "SELECT 1 FROM mailboxes m WHERE
-        used_items <> (SELECT total(items) FROM folders WHERE mailbox = m.id AND purpose <> 11)
-        OR used_bytes <> (SELECT total(size) FROM folders WHERE mailbox = m.id AND purpose <> 11)",
+        used_items <> (SELECT total(items) FROM folders WHERE mailbox = m.id AND purpose < 11)
+        OR used_bytes <> (SELECT total(size) FROM folders WHERE mailbox = m.id AND purpose < 11)",
     "SELECT 1 FROM bodies b WHERE refs <> (SELECT count(*) FROM items WHERE body = b.id)
         + (SELECT count(*) FROM submissions WHERE body = b.id)
         + (SELECT count(*) FROM spool WHERE body = b.id)

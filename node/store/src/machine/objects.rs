@@ -37,6 +37,9 @@ pub(super) fn is_folder_name(purpose: FolderUse, name: &str) -> bool {
     if purpose == FolderUse::Recovery {
         return name.starts_with(crate::rows::recovery_folder::ROOT);
     }
+    if purpose == FolderUse::Quarantine {
+        return name == crate::rows::quarantine::FOLDER_NAME;
+    }
     let slug = name.rsplit('/').next().unwrap_or_default();
     folder_name(purpose, slug).is_ok_and(|right| right == name)
 }
@@ -125,7 +128,7 @@ impl ApplyContext<'_> {
     ) -> Result<FolderRow, OperationError> {
         let found = self.any_folder(mailbox, id)?;
         let is_it = !found.folder.purpose.is_mail()
-            && !found.is_recovery_folder()
+            && !found.folder.purpose.is_hidden()
             && found.folder.is_present();
         Ok(is_it.then_some(found).ok_or(Refusal::NoSuchFolder)?)
     }

@@ -57,17 +57,17 @@ impl ApplyContext<'_> {
 }
 
 impl MailboxRow {
-    /// Adds items of a folder to the quota usage, unless it is a recovery folder.
+    /// Adds items of a folder to the quota usage, unless the folder is hidden.
     pub(crate) fn add_usage(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
-        if !folder.is_recovery_folder() {
+        if !folder.folder.purpose.is_hidden() {
             self.usage.bytes += bytes;
             self.usage.items += items;
         }
     }
 
-    /// Subtracts items of a folder from the quota usage, unless it is a recovery folder.
+    /// Subtracts items of a folder from the quota usage, unless the folder is hidden.
     pub(crate) fn subtract_usage(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
-        if !folder.is_recovery_folder() {
+        if !folder.folder.purpose.is_hidden() {
             self.usage.bytes = self.usage.bytes.saturating_sub(bytes);
             self.usage.items = self.usage.items.saturating_sub(items);
         }

@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{
     DeliveryFolder, DeliveryId, DsnMessage, Envelope, Event, FolderDelivery, FolderUse,
-    LocalRecipient, MailboxId, OutgoingMessage, Refusal, RelayRecipient, Response, SpoolId,
-    SpoolOutcome, SpoolRecipient,
+    LocalRecipient, MailboxId, OutgoingMessage, Refusal, RelayRecipient, Request, Response,
+    SpoolId, SpoolOutcome, SpoolRecipient,
     command::NewBody,
     flags,
     folder_names::INBOX,
@@ -202,6 +202,24 @@ impl ApplyContext<'_> {
         ])?;
         self.events.push(Event::Spool);
         Ok(SpoolId(id))
+    }
+
+    /// Applies [`Request::SpoolBatches`].
+    pub(super) fn spool_batches(
+        &mut self,
+        delivery: DeliveryId,
+        envelope: &Envelope,
+        relay: &[RelayRecipient],
+        bodies: &[NewBody],
+    ) -> OperationResult {
+        let (body, mut spool) = (single_body(bodies)?, None);
+        if !self.is_delivered(DeliveryTarget::Spool, delivery)? {
+            for batch in relay.chunks(Request::SPOOL_BATCH) {
+                let body_row = self.insert_body(body, 1)?;
+                spool = Some(self.enqueue(Some(delivery), envelope, batch.to_vec(), body_row)?);
+            }
+        }
+        Ok(Response::Accepted { spool })
     }
 
     /// Spools the messages that are sent atomically with another change.

@@ -103,6 +103,9 @@ impl ApplyContext<'_> {
                     target.folder.uid_next = target.folder.uid_next.max(before);
                 }
                 let uid = self.add_item(target_mailbox, &mut target, item)?;
+                if target.folder.purpose == FolderUse::Quarantine {
+                    self.transfer_hold_record((&folder, before), (&target, uid))?;
+                }
                 let sql = "UPDATE OR REPLACE objects SET folder = ?, uid = ?, born = ?3, modseq = ?3, schedule = ?3,
                      made_by = NULL, changed_by = NULL
                      WHERE folder = ?4 AND uid = ?5";
@@ -157,6 +160,9 @@ impl ApplyContext<'_> {
         let Folder { id, name, purpose, .. } = &folder.folder;
         if folder.is_recovery_folder() {
             return self.target_recovery_folder(target_mailbox, folder, under);
+        }
+        if *purpose == FolderUse::Quarantine {
+            return self.quarantine_folder(target_mailbox);
         }
         if !purpose.is_mail() {
             return self.target_object_folder(target_mailbox, (*id, *purpose), under);

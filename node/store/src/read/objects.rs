@@ -19,7 +19,7 @@ pub(crate) fn object_folders(
 ) -> Result<Response, OperationError> {
     let rows = FolderRow::all(db, &mailbox(db, id)?)?.into_iter();
     let rows = rows.filter(|row| {
-        !row.folder.purpose.is_mail() && !row.is_recovery_folder() && row.folder.is_present()
+        !row.folder.purpose.is_mail() && !row.folder.purpose.is_hidden() && row.folder.is_present()
     });
     let folders = rows.map(|row| object_folder(db, row, viewer)).collect::<Result<_, _>>()?;
     Ok(Response::ObjectFolders(folders))

@@ -100,7 +100,7 @@ pub(crate) fn read_from_database(
         Request::Folders { mailbox } => read::folders(db, mailbox),
         Request::Folder { mailbox, name } => read::folder_named(db, mailbox, &name),
         Request::Uids { mailbox, folder } => {
-            // Recovery folders are allowed here, because moves and backups list their UIDs too.
+            // Hidden folders are allowed here, because moves and backups list their UIDs too.
             let folder = read::any_folder(db, mailbox, folder)?;
             let (uids, modseq) = caches.uids.uids(db, &folder)?;
             Ok(Response::Uids { uids, modseq })
@@ -133,6 +133,7 @@ pub(crate) fn read_from_database(
         Request::Recoverable { mailbox, query } => {
             read::recoverable_items::execute(db, mailbox, query)
         }
+        Request::Quarantine(query) => read::quarantine::execute(db, &query),
         Request::Export(query) => export(db, query),
         _ => Err(Refusal::Limit("not a read request".into()).into()),
     }

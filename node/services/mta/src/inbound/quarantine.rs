@@ -1,0 +1,339 @@
+//! The rules of the quarantine: who may preview, release and delete held mail, and when it expires.
+//! See `docs/decisions/0032-quarantine.md`.
+
+mod digest;
+mod link;
+mod preview;
+#[cfg(test)]
+mod tests;
+
+use std::{net::Ipv4Addr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, key};
+use posthouse_filter::{
+    scan::{ScanRequest, ScanResult},
+    spam_score::format_points,
+};
+use posthouse_store::{
+    HeldMessage, HoldReason, HoldTarget, MailboxId, Message, QUARANTINE_LEVEL, QuarantineChange,
+    QuarantineQuery, Refusal, RelayRecipient, Request, Response, StoreError, Uid,
+};
+
+pub(super) use digest::defang;
+pub use preview::HeldPreview;
+
+use super::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient};
+use crate::{
+    message::log_id,
+    tracking::{EventKind, TrackingEvent},
+};
+
+/// The person who acts on a held message, with the name that message tracking records.
+#[derive(Clone, Debug)]
+pub enum Requester {
+    Administrator(String),
+    /// The owner of the mailbox, a member of a shared mailbox, or the holder of a digest link.
+    Recipient(String),
+}
+
+/// The reason why an operation on the quarantine failed.
+#[derive(Debug, thiserror::Error)]
+pub enum QuarantineError {
+    #[error("the message is not in the quarantine: it was released or deleted, or has expired")]
+    NotFound,
+    #[error("only an administrator can preview, release or delete this message")]
+    Reserved,
+    #[error("the message was not released, because the virus scanner found {0}")]
+    Infected(String),
+    #[error("the message was not released, because no virus scanner responded")]
+    ScannerUnavailable,
+    #[error("the message cannot be deleted while a legal hold covers its mailbox")]
+    LegalHold,
+    #[error(transparent)]
+    Refused(Refusal),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+type Result<T> = std::result::Result<T, QuarantineError>;
+
+fn unavailable(text: &str) -> QuarantineError {
+    StoreError::Unavailable(text.to_owned()).into()
+}
+
+/// Returns a sentence that explains why a message is held.
+fn explain_hold(reason: &HoldReason) -> String {
+    match reason {
+        HoldReason::SpamScore(points) => format!("The spam score is {}.", format_points(*points)),
+        HoldReason::DmarcPolicy(domain) => {
+            format!("The message fails the DMARC policy of {domain}.")
+        }
+        HoldReason::Spf(domain) => format!("The message fails the SPF check of {domain}."),
+        HoldReason::MailRule(name) => format!("The mail rule {name:?} matched."),
+        HoldReason::Attachment(name) => format!("The attachment {name:?} is not allowed."),
+        HoldReason::Virus(name) => format!("A virus scanner detected {name}."),
+        HoldReason::Moderation(_) => "The post awaits a moderator of the mailing list.".to_owned(),
+    }
+}
+
+/// The quarantines of all mailboxes. Cloning is cheap.
+#[derive(Clone)]
+pub struct Quarantine(Arc<Mta>);
+
+impl Quarantine {
+    pub fn new(mta: Arc<Mta>) -> Self {
+        Self(mta)
+    }
+
+    /// Returns the mailboxes that have held mail, and whether all stores responded.
+    pub async fn mailboxes(&self) -> (Vec<MailboxId>, bool) {
+        let stores = self.0.stores.with_timeout(STORE_TIMEOUT);
+        let (mut found, mut is_complete) = (Vec::new(), true);
+        if stores.level() < QUARANTINE_LEVEL {
+            return (found, is_complete);
+        }
+        let query = |id| stores.request_in(id, Request::Quarantine(QuarantineQuery::Mailboxes));
+        for response in join_all(stores.all().into_iter().map(query)).await {
+            match response {
+                Ok(Response::QuarantineMailboxes(mailboxes)) => found.extend(mailboxes),
+                _ => is_complete = false,
+            }
+        }
+        found.sort_unstable();
+        found.dedup();
+        (found, is_complete)
+    }
+
+    /// Returns the messages that a mailbox stores, oldest first.
+    pub async fn list(&self, mailbox: MailboxId) -> Result<Vec<HeldMessage>> {
+        self.query(mailbox, None).await
+    }
+
+    pub async fn get(&self, mailbox: MailboxId, uid: Uid) -> Result<HeldMessage> {
+        self.query(mailbox, Some(uid)).await?.pop().ok_or(QuarantineError::NotFound)
+    }
+
+    async fn query(&self, mailbox: MailboxId, uid: Option<Uid>) -> Result<Vec<HeldMessage>> {
+        if self.0.stores.level() < QUARANTINE_LEVEL {
+            return Ok(Vec::new());
+        }
+        match self.request(Request::Quarantine(QuarantineQuery::Messages { mailbox, uid })).await {
+            Ok(Response::HeldMessages(messages)) => Ok(messages),
+            Ok(_) => Err(unavailable("unexpected response")),
+            Err(QuarantineError::NotFound) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn request(&self, request: Request) -> Result<Response> {
+        accepted(self.0.stores.request(request).await?)
+    }
+
+    /// Returns whether the owner of the mailbox may see the message in lists and digests.
+    pub fn is_visible_to_owner(held: &HeldMessage) -> bool {
+        matches!(held.record.target, HoldTarget::Mailbox { .. })
+    }
+
+    /// Returns whether the recipient may preview, release and delete the message.
+    pub fn is_self_service(&self, held: &HeldMessage) -> bool {
+        let setting = self.0.directory.text(key::QUARANTINE_USER_RELEASE);
+        Self::is_visible_to_owner(held)
+            && match held.record.reason {
+                HoldReason::SpamScore(_) | HoldReason::DmarcPolicy(_) | HoldReason::Spf(_) => {
+                    setting != "none"
+                }
+                HoldReason::MailRule(_) | HoldReason::Attachment(_) => setting == "all",
+                HoldReason::Virus(_) | HoldReason::Moderation(_) => false,
+            }
+    }
+
+    fn authorize(&self, held: &HeldMessage, by: &Requester) -> Result<()> {
+        match by {
+            Requester::Recipient(_) if !Self::is_visible_to_owner(held) => {
+                Err(QuarantineError::NotFound)
+            }
+            Requester::Recipient(_) if !self.is_self_service(held) => {
+                Err(QuarantineError::Reserved)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the address to which the message goes when it is released.
+    pub fn recipient(&self, held: &HeldMessage) -> String {
+        let directory = &self.0.directory;
+        match (&held.record.target, directory.account(AccountId(held.mailbox.0))) {
+            (HoldTarget::Remote(to), _) => to.address.clone(),
+            (_, Some(owner)) => directory.address_of(&owner).unwrap_or_else(|| owner.name.clone()),
+            (HoldTarget::Mailbox { delivered_to, .. }, None) => {
+                delivered_to.clone().unwrap_or_default()
+            }
+        }
+    }
+
+    /// Returns the time at which the message is deleted.
+    pub fn expiry(&self, held: &HeldMessage) -> Timestamp {
+        let days = self.0.directory.integer(key::QUARANTINE_RETENTION_DAYS);
+        held.received.after(Duration::from_secs(days * 24 * 3600))
+    }
+
+    pub(super) async fn body(&self, held: &HeldMessage) -> Result<Bytes> {
+        match self.request(Request::Body { mailbox: held.mailbox, body: held.body }).await? {
+            Response::Body(bytes) => Ok(bytes),
+            _ => Err(unavailable("unexpected response")),
+        }
+    }
+
+    /// Returns the text of the message and the names of its attachments.
+    pub async fn preview(&self, held: &HeldMessage, by: &Requester) -> Result<HeldPreview> {
+        self.authorize(held, by)?;
+        let message = self.body(held).await?;
+        let preview = self.0.env.blocking(move || HeldPreview::new(&message)).await;
+        preview.map_err(|error| unavailable(&error))
+    }
+
+    /// Scans the message again and queues it for its recipient. Only an administrator can skip the
+    /// scan.
+    ///
+    /// The message is queued before it leaves the quarantine, so a crash cannot lose it. Every
+    /// release of it uses the same delivery id, so the stores discard a repetition.
+    pub async fn release(&self, held: &HeldMessage, by: &Requester, skip_scan: bool) -> Result<()> {
+        self.authorize(held, by)?;
+        let message = self.body(held).await?;
+        if !(skip_scan && matches!(by, Requester::Administrator(_))) {
+            self.scan(held, &message).await?;
+        }
+        let request = Request::DeliverOnce {
+            delivery: held.record.release,
+            envelope: held.record.envelope.clone(),
+            local: Vec::new(),
+            relay: vec![self.spool_recipient(held)?],
+            message: Message(message.clone()),
+        };
+        let stores = &self.0.stores;
+        accepted(stores.request_in(stores.store_of(held.mailbox), request).await?)?;
+        if self.remove(held).await? {
+            self.track(held, EventKind::Released, &format!("Released by {}.", by.name()));
+            self.train_as_ham(held, message);
+        }
+        Ok(())
+    }
+
+    async fn scan(&self, held: &HeldMessage, message: &[u8]) -> Result<()> {
+        let request = ScanRequest {
+            client: Ipv4Addr::LOCALHOST.into(),
+            client_name: None,
+            helo: &self.0.host,
+            sender: &held.record.envelope.sender,
+            recipients: &[self.recipient(held)],
+            message,
+        };
+        match self.0.scanner_config().scan(&self.0.filter, &request).await {
+            ScanResult::Clean | ScanResult::Unchecked(_) => Ok(()),
+            ScanResult::Infected(name) => {
+                let text = format!("The release was refused. A virus scanner detected {name}.");
+                self.track(held, EventKind::Held, &text);
+                Err(QuarantineError::Infected(name))
+            }
+            ScanResult::Deferred(_) | ScanResult::Skipped(_) => {
+                Err(QuarantineError::ScannerUnavailable)
+            }
+        }
+    }
+
+    fn spool_recipient(&self, held: &HeldMessage) -> Result<RelayRecipient> {
+        match held.record.target.clone() {
+            HoldTarget::Remote(recipient) => Ok(recipient),
+            HoldTarget::Mailbox { delivered_to, notify } => {
+                let to = MailboxRecipient { address: self.recipient(held), notify, delivered_to };
+                let missing = QuarantineError::Refused(Refusal::NoSuchMailbox(held.mailbox));
+                self.0.spool_recipient(held.mailbox, &to).ok_or(missing)
+            }
+        }
+    }
+
+    fn train_as_ham(&self, held: &HeldMessage, message: Bytes) {
+        let owner = self.0.directory.account(AccountId(held.mailbox.0));
+        if let (Some(trainer), Some(owner)) = (&self.0.filter.trainer, owner)
+            && Self::is_visible_to_owner(held)
+            && !matches!(held.record.reason, HoldReason::Virus(_))
+        {
+            trainer.submit_released(owner.domain, owner.id, message);
+        }
+    }
+
+    /// Erases the message permanently.
+    pub async fn delete(&self, held: &HeldMessage, by: &Requester) -> Result<()> {
+        self.authorize(held, by)?;
+        if self.is_on_legal_hold(held.mailbox) {
+            return Err(QuarantineError::LegalHold);
+        }
+        if !self.remove(held).await? {
+            return Err(QuarantineError::NotFound);
+        }
+        let text = format!("Deleted from the quarantine by {}.", by.name());
+        self.track(held, EventKind::Discarded, &text);
+        Ok(())
+    }
+
+    /// Erases the messages of a mailbox that have expired by `now`. The caller must ensure that the
+    /// time is correct.
+    pub async fn expire(&self, mailbox: MailboxId, now: Timestamp) -> Result<()> {
+        if self.is_on_legal_hold(mailbox) {
+            return Ok(());
+        }
+        for held in self.list(mailbox).await? {
+            if self.expiry(&held) <= now && self.remove(&held).await? {
+                self.track(&held, EventKind::Discarded, "The message expired in the quarantine.");
+            }
+        }
+        Ok(())
+    }
+
+    fn is_on_legal_hold(&self, mailbox: MailboxId) -> bool {
+        self.0.stores.deleted_item_retention(mailbox).on_hold
+    }
+
+    /// Returns `false` if another request has removed the message first.
+    async fn remove(&self, held: &HeldMessage) -> Result<bool> {
+        let change = QuarantineChange::Remove { mailbox: held.mailbox, uids: vec![held.uid] };
+        let response = self.request(Request::ChangeQuarantine(change)).await?;
+        Ok(matches!(response, Response::Expunged { uids, .. } if !uids.is_empty()))
+    }
+
+    fn track(&self, held: &HeldMessage, what: EventKind, text: &str) {
+        let (id, to) = (log_id(held.record.release), self.recipient(held));
+        tracing::info!(target: "mail", id, ?to, text, "quarantine: message {}", what.as_str());
+        self.0.record(TrackingEvent {
+            id,
+            at: self.0.env.clock.now().0,
+            what,
+            from: held.record.envelope.sender.clone(),
+            to: vec![to],
+            subject: held.summary.subject.clone(),
+            text: text.to_owned(),
+            ..TrackingEvent::default()
+        });
+    }
+}
+
+impl Requester {
+    fn name(&self) -> &str {
+        let (Self::Administrator(name) | Self::Recipient(name)) = self;
+        name
+    }
+}
+
+/// Converts a refusal into an error.
+fn accepted(response: Response) -> Result<Response> {
+    match response {
+        Response::Refused(Refusal::NotFound | Refusal::NoSuchMailbox(_)) => {
+            Err(QuarantineError::NotFound)
+        }
+        Response::Refused(refusal) => Err(QuarantineError::Refused(refusal)),
+        response => Ok(response),
+    }
+}

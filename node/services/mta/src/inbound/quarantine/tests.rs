@@ -1,0 +1,220 @@
+//! Tests the quarantine on a node without listeners and without a queue runner, so that released
+//! mail stays in the spool.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests")]
+
+use posthouse_auth::{AuthOptions, Authenticator, ServerTls};
+use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
+use posthouse_directory::{
+    Account, AccountKind, AccountOrigin, AccountState, Actor, Change, DeliveryTarget, Directory,
+    DirectoryOptions, Domain, DomainId, Rights, SettingChange, User, new_id,
+};
+use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
+use posthouse_smtp_proto::{Address, MailFrom, MailParameters};
+use posthouse_store::{
+    DeletedItemRetention, DeliveryId, SpoolEntry, SpoolId, Store, StoreOptions, Stores,
+};
+
+use super::*;
+use crate::{Peer, Recipient, SRS_SECRET, Transaction, inbound::mail::InboundMail};
+
+const MESSAGE: &[u8] = b"From: eve@far.test\r\nSubject: Offer\r\n\r\nGr\xfc\xdfe\r\n";
+
+struct TestSite {
+    quarantine: Quarantine,
+    anna: MailboxId,
+    _resources: (Node, tempfile::TempDir),
+}
+
+async fn change(directory: &Directory, change: Change) {
+    directory.change(Actor::System("test".into()), change).await.unwrap();
+}
+
+/// Creates the domain and its only user, who is therefore also postmaster.
+async fn add_anna(directory: &Directory) -> MailboxId {
+    let (domain, id, name) = (DomainId(new_id()), AccountId(new_id()), "example.test".into());
+    let (aliases, description) = Default::default();
+    let primary = Domain { id: domain, name, aliases, primary: true, description };
+    change(directory, Change::PutDomain(primary)).await;
+    let anna = Account {
+        id,
+        domain,
+        name: "anna".into(),
+        display_name: String::new(),
+        addresses: Vec::new(),
+        origin: AccountOrigin::Local,
+        state: AccountState::Enabled,
+        published: true,
+        description: String::new(),
+        kind: AccountKind::User(User { rights: Rights::Full, ..User::default() }),
+        created: Timestamp(0),
+        changed: Timestamp(0),
+    };
+    change(directory, Change::PutAccount(Box::new(anna))).await;
+    MailboxId(id.0)
+}
+
+impl TestSite {
+    async fn new() -> Self {
+        Self::with_retention(DeletedItemRetention::default()).await
+    }
+
+    async fn with_retention(retention: DeletedItemRetention) -> Self {
+        let (folder, host) = (tempfile::tempdir().unwrap(), "mail.example.test".to_owned());
+        let path = |name| folder.path().join(name);
+        let options = NodeOptions::standalone(NodeId(1), path("log"));
+        let node = Node::open(Environment::real(), options).await.unwrap();
+        let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
+        let directory = Directory::open(&node, options).await.unwrap();
+        let options =
+            StoreOptions { group: GroupId(1), folder: path("store"), bootstrap: true, readers: 1 };
+        let stores =
+            Stores::single_with_retention(Store::open(&node, options).await.unwrap(), retention);
+        let options = AuthOptions { folder: path("auth"), host: host.clone() };
+        let auth = Authenticator::open(directory.clone(), options).await.unwrap();
+        change(&directory, Change::SetLevel(posthouse_cluster::LEVEL)).await;
+        let anna = add_anna(&directory).await;
+        let pair = rcgen::generate_simple_self_signed([host.clone()]).unwrap();
+        let (chain, key) = (pair.cert.pem(), pair.signing_key.serialize_pem());
+        let tls = ServerTls::new(chain.as_bytes(), key.as_bytes()).unwrap();
+        let (trainer, pending) = TrainingQueue::new();
+        let env = Environment::real();
+        let training = TrainingContext {
+            directory: directory.clone(),
+            stores: stores.clone(),
+            env: env.clone(),
+        };
+        tokio::spawn(bayes_training::run(training, pending, Default::default()));
+        let mta = Mta::new(stores, directory, auth, tls, host, env).with_trainer(trainer);
+        Self { quarantine: Quarantine::new(Arc::new(mta)), anna, _resources: (node, folder) }
+    }
+
+    /// Holds a message for one destination and returns its copy.
+    async fn hold_for(&self, target: DeliveryTarget, reason: HoldReason) -> HeldMessage {
+        let (mta, address) =
+            (&self.quarantine.0, Address::parse("a@example.test").unwrap().address);
+        let transaction = Transaction {
+            mail: MailFrom { path: None, parameters: MailParameters::default() },
+            recipients: vec![Recipient {
+                address,
+                original: None,
+                notify: 3,
+                targets: vec![target],
+            }],
+            message: Vec::new(),
+        };
+        let (address, helo) = (Ipv4Addr::LOCALHOST.into(), String::new());
+        let peer = Peer { address, local: None, helo, extended: true, tls: None };
+        let mut mail = InboundMail::new(&peer, None, transaction, None);
+        mail.delivery = DeliveryId(mta.env.random.u128());
+        mta.hold(&mut mail, reason, MESSAGE.to_vec()).await.unwrap();
+        self.held().await.pop().unwrap()
+    }
+
+    async fn hold(&self, reason: HoldReason) -> HeldMessage {
+        self.hold_for(DeliveryTarget::Mailbox(AccountId(self.anna.0)), reason).await
+    }
+
+    async fn held(&self) -> Vec<HeldMessage> {
+        self.quarantine.list(self.anna).await.unwrap()
+    }
+
+    async fn spool(&self) -> Vec<SpoolEntry> {
+        let request = Request::Spool { after: SpoolId(0), limit: 10, due: None };
+        let Ok(Response::Spool(all)) = self.quarantine.request(request).await else { panic!() };
+        all
+    }
+}
+
+fn user() -> Requester {
+    Requester::Recipient("anna".into())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn release_after_a_crash_or_in_parallel_queues_the_original_bytes_once_and_trains() {
+    let site = TestSite::new().await;
+    let (quarantine, by) = (&site.quarantine, user());
+    let held = site.hold(HoldReason::SpamScore(150)).await;
+    // With a UID that does not exist, the message is queued but stays held, as after a crash.
+    quarantine.release(&HeldMessage { uid: 99, ..held.clone() }, &by, false).await.unwrap();
+    assert_eq!((site.held().await.len(), site.spool().await.len()), (1, 1));
+
+    let results = join_all([(); 4].map(|()| quarantine.release(&held, &by, false))).await;
+    assert!(results.iter().all(std::result::Result::is_ok), "{results:?}");
+    let [queued] = &site.spool().await[..] else { panic!("not queued exactly once") };
+    assert_eq!(queued.body.0, *blake3::hash(MESSAGE).as_bytes());
+    assert_eq!(queued.recipients[0].recipient.address, "anna@example.test");
+    assert_eq!(site.held().await, []);
+
+    let directory = &quarantine.0.directory;
+    let domain = directory.account(AccountId(site.anna.0)).unwrap().domain;
+    let trained = async {
+        while directory.bayes_totals(domain).await.unwrap().v2 == [0, 0] {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), trained).await.unwrap();
+    assert_eq!(directory.bayes_totals(domain).await.unwrap().v2, [1, 0], "one ham, no spam");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn users_never_handle_viruses_reserved_mail_or_mail_for_other_addresses() {
+    let site = TestSite::new().await;
+    let quarantine = &site.quarantine;
+    let remote = DeliveryTarget::Remote("friend@partner.test".into());
+    let all = [
+        site.hold(HoldReason::SpamScore(150)).await,
+        site.hold(HoldReason::Attachment("a.exe".into())).await,
+        site.hold(HoldReason::Virus("Eicar".into())).await,
+        site.hold_for(remote, HoldReason::SpamScore(150)).await,
+    ];
+    for (setting, allowed) in [("none", 0), ("spam", 1), ("all", 2)] {
+        let (name, value) = (key::QUARANTINE_USER_RELEASE.into(), Some(format!("{setting:?}")));
+        change(&quarantine.0.directory, Change::Set(SettingChange { name, value })).await;
+        for held in &all[..allowed] {
+            assert!(quarantine.preview(held, &user()).await.is_ok(), "{setting}");
+        }
+        for held in &all[allowed..] {
+            assert!(quarantine.preview(held, &user()).await.is_err(), "{setting}");
+            assert!(quarantine.release(held, &user(), true).await.is_err(), "{setting}");
+            assert!(quarantine.delete(held, &user()).await.is_err(), "{setting}");
+        }
+    }
+    assert_eq!((site.held().await.len(), site.spool().await.len()), (4, 0));
+    quarantine.release(&all[3], &Requester::Administrator("admin".into()), false).await.unwrap();
+    assert_eq!(site.spool().await[0].recipients[0].recipient.address, "friend@partner.test");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn digest_arrives_once_when_several_nodes_send_it_and_mail_then_expires() {
+    let site = TestSite::new().await;
+    let (quarantine, mailbox) = (&site.quarantine, site.anna);
+    let held = site.hold(HoldReason::SpamScore(150)).await;
+    assert!(quarantine.0.directory.secret(SRS_SECRET).is_none(), "the digest creates the key");
+    let send =
+        async |cutoff| quarantine.send_digest(mailbox, cutoff, "https://x.test").await.unwrap();
+    assert!(!send(held.received).await, "the message belongs to the next period");
+    let later = Timestamp(held.received.0 + 1);
+    assert!(join_all([send(later), send(later), send(later)]).await.contains(&true));
+    assert!(!send(later).await, "a message is announced once");
+    let quota = quarantine.request(Request::Quota { mailbox }).await.unwrap();
+    assert!(matches!(quota, Response::Quota { usage, .. } if usage.items == 1), "{quota:?}");
+
+    let expiry = held.received.after(Duration::from_secs(30 * 24 * 3600));
+    for (now, remaining) in [(Timestamp(expiry.0 - 1), 1), (expiry, 0)] {
+        quarantine.expire(mailbox, now).await.unwrap();
+        assert_eq!(site.held().await.len(), remaining);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn legal_hold_prevents_deletion_and_expiry_but_not_release() {
+    let site = TestSite::with_retention(DeletedItemRetention { days: 0, on_hold: true }).await;
+    let (quarantine, by) = (&site.quarantine, Requester::Administrator("admin".into()));
+    let held = site.hold(HoldReason::SpamScore(150)).await;
+    assert!(matches!(quarantine.delete(&held, &by).await, Err(QuarantineError::LegalHold)));
+    quarantine.expire(site.anna, quarantine.expiry(&held)).await.unwrap();
+    assert_eq!(site.held().await.len(), 1);
+    quarantine.release(&held, &by, false).await.unwrap();
+    assert_eq!((site.held().await.len(), site.spool().await.len()), (0, 1));
+}
