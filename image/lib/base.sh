@@ -1,5 +1,10 @@
 # The base system as a tar, kept for as long as list and week are the same, so that security updates arrive.
 
+# Posthouse runs ClamAV in its own units. Debian's are masked before the packages are installed, so
+# that nothing built from this archive downloads signatures or starts clamd without being asked.
+CLAMAV_UNITS="clamav-daemon.service clamav-daemon.socket clamav-clamonacc.service"
+CLAMAV_UNITS+=" clamav-freshclam.service clamav-freshclam-once.service clamav-freshclam-once.timer"
+
 # Where it is, or will be.
 archive() {
     local key
@@ -16,6 +21,7 @@ base() {
     mkdir -p "$CACHE"
     # INITRD=No: the kernel package shall not make an initial file system; ours is made below
     INITRD=No mmdebstrap --quiet --variant=minbase --include="$packages" \
+        --setup-hook="systemctl --root=\"\$1\" --quiet mask $CLAMAV_UNITS" \
         --aptopt='Apt::Install-Recommends "0"' \
         --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
         --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/info/*' \

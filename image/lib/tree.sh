@@ -30,7 +30,7 @@ MASKED=(
     systemd-pcrphase.service systemd-pcrphase-initrd.service systemd-pcrphase-sysinit.service
     systemd-udev-settle.service systemd-boot-update.service debug-shell.service emergency.service rescue.service
     apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service
-    proc-sys-fs-binfmt_misc.automount nftables.service
+    proc-sys-fs-binfmt_misc.automount nftables.service logrotate.timer
     systemd-networkd-wait-online.service ctrl-alt-del.target
 )
 
@@ -49,6 +49,7 @@ tree() {
     accounts
     cp -a --no-preserve=ownership "$IMAGE/overlay/." "$TREE/"
     cp "$IMAGE"/posthouse{.service,-address.service,-address.socket} "$TREE/usr/lib/systemd/system/"
+    "$IMAGE/clamav/install" "$TREE" "$TREE/usr/lib/systemd/system"
     settle
     clamp
 }
@@ -88,7 +89,8 @@ settle() {
     local unit
     for unit in "${MASKED[@]}"; do ln -sf /dev/null "$TREE/etc/systemd/system/$unit"; done
     systemctl --root="$TREE" --quiet enable systemd-networkd systemd-resolved systemd-timesyncd posthouse-host \
-        posthouse posthouse-address posthouse-trial posthouse-update.socket posthouse-console@tty1 posthouse-console@ttyS0
+        posthouse posthouse-address posthouse-trial posthouse-update.socket posthouse-console@tty1 posthouse-console@ttyS0 \
+        posthouse-clamd.socket posthouse-freshclam.socket
     systemctl --root="$TREE" --quiet set-default multi-user.target
     ln -sf /run/systemd/resolve/stub-resolv.conf "$TREE/etc/resolv.conf"
     ln -sf /usr/share/systemd/tmp.mount "$TREE/etc/systemd/system/tmp.mount"

@@ -6,14 +6,17 @@ use std::{
     process::Command,
 };
 
-/// The maximum exposure score of each unit, in tenths. The node is unprivileged, and the address
-/// service has two capabilities. The other units run as root and drop only the privileges that they
-/// never need.
+/// The maximum exposure score of each unit, in tenths. The node and ClamAV are unprivileged, and
+/// the address service has two capabilities. The other units run as root and drop only the
+/// privileges that they never need.
 const MAX_EXPOSURE: &[(&str, u32)] = &[
     ("posthouse.service", 16),
     ("posthouse-address.service", 18),
+    ("posthouse-clamd@1.service", 12),
+    ("posthouse-freshclam@1.service", 16),
     ("posthouse-host.service", 60),
     ("posthouse-trial.service", 60),
+    ("posthouse-firewall.service", 60),
     ("posthouse-console@tty1.service", 60),
     ("posthouse-update@1.service", 35),
 ];
@@ -27,7 +30,11 @@ fn copy_units(folder: &Path) {
     for unit in ["posthouse.service", "posthouse-address.service", "posthouse-address.socket"] {
         std::fs::copy(image.join(unit), folder.join(unit)).unwrap();
     }
-    for (template, instance) in [("console@", "tty1"), ("update@", "1")] {
+    let clamav = Command::new(image.join("clamav/install")).args([folder, folder]).status();
+    assert!(clamav.unwrap().success());
+    for (template, instance) in
+        [("console@", "tty1"), ("update@", "1"), ("clamd@", "1"), ("freshclam@", "1")]
+    {
         let path = |instance: &str| folder.join(format!("posthouse-{template}{instance}.service"));
         std::fs::copy(path(""), path(instance)).unwrap();
     }

@@ -1,6 +1,8 @@
 //! Tests the Debian package on a clean system. It is installed beside another mail server, set up,
 //! upgraded, removed, reinstalled and purged, and the mail must survive every step.
 
+mod antivirus;
+
 use std::{
     fs,
     net::SocketAddr,

@@ -52,6 +52,8 @@ pub enum ApplianceCommand {
     Start,
     /// Apply firewall rules for the ports that the node listens on.
     Firewall,
+    /// Keep running, and apply the firewall rules again when NNTP is enabled or disabled.
+    FollowPorts,
     /// Create an encrypted data partition. Used by the initramfs.
     Encrypt {
         /// The partition. Its contents are destroyed.
@@ -70,6 +72,7 @@ pub fn command(data: &Path, command: &ApplianceCommand) -> Result<()> {
     match command {
         ApplianceCommand::Start => start(data),
         ApplianceCommand::Firewall => firewall::apply(data),
+        ApplianceCommand::FollowPorts => firewall::follow(data),
         ApplianceCommand::Encrypt { device } => encryption::encrypt(device),
         ApplianceCommand::Unlock { device } => encryption::unlock(device),
     }

@@ -1,0 +1,168 @@
+//! The status of the virus scanners, their findings, and the checks of the `antivirus` settings.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::State,
+    http::{StatusCode, Uri},
+};
+use posthouse_alerts::{Finding, kind};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{AntivirusStatus, BuiltinScannerState, NodeAntivirus};
+use posthouse_directory::key;
+
+use super::cluster::audit;
+use crate::{Caller, HttpContext, Problem};
+
+const DAY_MS: u64 = 24 * 3_600_000;
+const MAX_SIGNATURE_AGE_MS: u64 = 2 * DAY_MS;
+const UPDATE_REMEDY: &str = "Check that the node can reach database.clamav.net or the configured \
+    mirror, then select Update now under Mail flow › Virus scanner.";
+const FAILURE_REMEDY: &str = "The node restarts the scanner automatically. If it keeps failing, \
+    give the machine more memory, or turn the scanner off under Mail flow › Virus scanner.";
+
+/// Returns the status of the virus scanners on all nodes.
+#[operation(GET "/antivirus", Read, tag = "mail")]
+async fn antivirus_status(State(context): State<Arc<HttpContext>>) -> Json<AntivirusStatus> {
+    Json(context.mail.antivirus(false).await)
+}
+
+/// Starts a signature update of the built-in scanner on all nodes, and does not wait for it.
+#[operation(POST "/antivirus/update", Full, without_quorum, tag = "mail")]
+async fn update_virus_signatures(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<AntivirusStatus>, Problem> {
+    if !context.directory.flag(key::ANTIVIRUS_ENABLED) {
+        let message = "the built-in virus scanner is turned off";
+        return Err(Problem::new(StatusCode::CONFLICT, "conflict", message)
+            .remedy("Turn it on first. It then downloads the signatures."));
+    }
+    audit(&context, &caller, "started an update of the virus signatures".to_owned()).await;
+    Ok(Json(context.mail.antivirus(true).await))
+}
+
+/// Refuses to turn the built-in scanner on unless every node can run it.
+pub(super) fn check_requirements(status: AntivirusStatus) -> Result<(), Problem> {
+    let (mut messages, mut remedies) = (Vec::new(), Vec::new());
+    for node in status.nodes {
+        let Some(unmet) = node.unmet_requirement else { continue };
+        messages.push(format!("{}: {}", node.node, unmet.message));
+        remedies.push(unmet.remedy);
+    }
+    for host in status.silent {
+        messages.push(format!("{host}: the node did not respond"));
+        remedies.push("Start the nodes that did not respond, and try again.".to_owned());
+    }
+    if messages.is_empty() {
+        return Ok(());
+    }
+    remedies.sort();
+    remedies.dedup();
+    Err(Problem::invalid("value", messages.join("; ")).remedy(remedies.join(" ")))
+}
+
+/// Checks the mirror, which becomes part of freshclam's configuration file and of log lines.
+pub(super) fn check_mirror(text: &str) -> Result<(), String> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/[]%+".contains(&byte);
+    let is_url = text.bytes().all(is_plain)
+        && (text.starts_with("http://") || text.starts_with("https://"))
+        && text.parse::<Uri>().is_ok();
+    (is_url || text.is_empty()).then_some(()).ok_or_else(|| {
+        "the mirror must be a URL such as https://mirror.example.com/clamav, without a password or \
+         a query"
+            .to_owned()
+    })
+}
+
+pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
+    let node = context.mail.local_antivirus().unwrap_or_default();
+    let findings = node_findings(&node, context.env.clock.now().0).into_iter();
+    findings.map(|finding| finding.on_node(context.alerts.node())).collect()
+}
+
+fn node_findings(node: &NodeAntivirus, now: u64) -> Vec<Finding> {
+    let host = &node.node;
+    let failed = |reason: &str, remedy| {
+        let message = format!("the built-in virus scanner of {host} is not running: {reason}");
+        Finding::new(kind::ANTIVIRUS_FAILED, host, message, remedy)
+    };
+    let signatures = |message: String| {
+        let error = node.update_error.as_ref().map(|error| format!(": {error}"));
+        let message = message + &error.unwrap_or_default();
+        Finding::new(kind::VIRUS_SIGNATURES, host, message, UPDATE_REMEDY)
+    };
+    let mut all = Vec::new();
+    match (node.builtin, &node.unmet_requirement, &node.error) {
+        (BuiltinScannerState::Off, ..) => return all,
+        (_, Some(unmet), _) => all.push(failed(&unmet.message, &unmet.remedy)),
+        (BuiltinScannerState::Failed, _, Some(error)) => all.push(failed(error, FAILURE_REMEDY)),
+        (BuiltinScannerState::NoSignatures, ..) => {
+            return vec![signatures(format!(
+                "the built-in virus scanner of {host} does not scan mail yet, because the first \
+                 download of the signatures is not complete"
+            ))];
+        }
+        _ => {}
+    }
+    let age = node.signatures_at.map_or(0, |at| now.saturating_sub(at));
+    if age > MAX_SIGNATURE_AGE_MS {
+        all.push(signatures(format!(
+            "the virus signatures of {host} are {} days old",
+            age / DAY_MS
+        )));
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_api_types::AntivirusRequirement;
+
+    use super::*;
+
+    #[test]
+    fn switch_requires_every_node_to_respond_and_to_meet_the_requirements() {
+        let (message, remedy) = ("too small".to_owned(), "Add memory.".to_owned());
+        let small = NodeAntivirus {
+            node: "n2".to_owned(),
+            unmet_requirement: Some(AntivirusRequirement { message, remedy }),
+            ..NodeAntivirus::default()
+        };
+        let check = |other: NodeAntivirus, silent| {
+            let nodes = vec![NodeAntivirus::default(), other];
+            format!("{:?}", check_requirements(AntivirusStatus { nodes, silent }))
+        };
+        assert_eq!(check(NodeAntivirus::default(), Vec::new()), "Ok(())");
+        let refusal = check(small, vec!["n3".to_owned()]);
+        for part in ["n2: too small", "Add memory.", "n3: the node did not respond"] {
+            assert!(refusal.contains(part), "{refusal}");
+        }
+    }
+
+    #[test]
+    fn mirror_cannot_add_directives_or_carry_a_password() {
+        for good in ["", "https://mirror.test/clamav", "http://[::1]:8080/own.ndb"] {
+            assert_eq!(check_mirror(good), Ok(()), "{good}");
+        }
+        for bad in ["x.test", "file:///x", "http://", "http://u:p@x.test", "http://x.test\nDebug 1"]
+        {
+            assert!(check_mirror(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn old_signatures_and_failures_are_findings_unless_the_scanner_is_off() {
+        let kinds = |builtin, hours: u64| {
+            let (signatures_at, error) = (Some(0), Some("clamd exited".to_owned()));
+            let node = NodeAntivirus { builtin, signatures_at, error, ..NodeAntivirus::default() };
+            let findings = node_findings(&node, hours * 3_600_000);
+            findings.iter().map(|finding| finding.kind.name).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(kinds(BuiltinScannerState::Running, 47), "");
+        assert_eq!(kinds(BuiltinScannerState::Running, 49), "virus_signatures");
+        assert_eq!(kinds(BuiltinScannerState::Failed, 49), "antivirus_failed virus_signatures");
+        assert_eq!(kinds(BuiltinScannerState::Off, 49), "");
+    }
+}

@@ -1,0 +1,98 @@
+//! Runs the built-in ClamAV while `antivirus.enabled` is set. ClamAV runs in its own systemd units,
+//! under other users, so that it cannot read the data directory.
+
+mod host;
+mod scanner;
+mod updates;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use posthouse_api_types::{BuiltinScannerState, ExternalScannerState, NodeAntivirus};
+use posthouse_directory::key;
+use posthouse_filter::{
+    attachments,
+    scan::{BuiltinScanner, ClamdVersion},
+};
+use posthouse_mta::Mta;
+use posthouse_provisioning::NodeState;
+
+use super::tasks::ServiceTasks;
+
+/// The supervisor of clamd and freshclam on this node.
+pub(super) struct Antivirus {
+    parts: NodeState,
+    host: String,
+    mta: Arc<Mta>,
+    state: Mutex<State>,
+}
+
+#[derive(Clone, Default)]
+struct State {
+    /// The version of clamd, while it responds.
+    version: Option<ClamdVersion>,
+    scanner_error: Option<String>,
+    failures: u64,
+    update_requested: bool,
+    is_updating: bool,
+    update_error: Option<String>,
+}
+
+impl Antivirus {
+    pub(super) fn new(parts: NodeState, host: String, mta: Arc<Mta>) -> Arc<Self> {
+        Arc::new(Self { parts, host, mta, state: Mutex::default() })
+    }
+
+    pub(super) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
+        tasks.spawn_interruptible(self.clone().run_scanner());
+        tasks.spawn_interruptible(self.clone().run_updates());
+    }
+
+    fn is_enabled(&self) -> bool {
+        self.parts.directory.flag(key::ANTIVIRUS_ENABLED)
+    }
+
+    /// Returns the status of this node. With `update`, it first requests a signature update.
+    pub(super) fn status(&self, update: bool) -> NodeAntivirus {
+        let (is_enabled, unmet_requirement) = (self.is_enabled(), host::unmet_requirement());
+        let state = {
+            let mut state = self.state.lock();
+            state.update_requested |= update && is_enabled && unmet_requirement.is_none();
+            state.clone()
+        };
+        let builtin = match (BuiltinScanner::has_signatures(), unmet_requirement.is_some()) {
+            _ if !is_enabled => BuiltinScannerState::Off,
+            (false, true) => BuiltinScannerState::Unsupported,
+            (false, false) => BuiltinScannerState::NoSignatures,
+            (true, _) if state.version.is_some() => BuiltinScannerState::Running,
+            (true, false) if state.scanner_error.is_none() => BuiltinScannerState::Starting,
+            (true, _) => BuiltinScannerState::Failed,
+        };
+        let statistics = self.mta.scanner_statistics();
+        let external = match statistics.external_responds {
+            _ if !statistics.has_external => ExternalScannerState::Off,
+            None => ExternalScannerState::Unused,
+            Some(true) => ExternalScannerState::Running,
+            Some(false) => ExternalScannerState::Failed,
+        };
+        let official = state.version.as_ref().and_then(|version| version.signatures);
+        let downloaded = || host::signature_times().pop().filter(|_| is_enabled);
+        NodeAntivirus {
+            node: self.host.clone(),
+            builtin,
+            external,
+            unmet_requirement,
+            error: state.scanner_error,
+            engine_version: state.version.map(|version| version.engine),
+            signature_version: official.map(|signatures| signatures.version),
+            signatures_at: official.map(|signatures| signatures.built.0).or_else(downloaded),
+            checked_at: host::last_check(),
+            updating: state.is_updating || state.update_requested,
+            update_error: state.update_error,
+            failures: state.failures,
+            messages_scanned: statistics.messages_scanned,
+            viruses_found: statistics.viruses_found,
+            attachments_checked: attachments::files_inspected(),
+        }
+    }
+}
