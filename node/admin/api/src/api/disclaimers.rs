@@ -1,0 +1,101 @@
+//! The disclaimer of a domain, and its preview.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
+use posthouse_directory::{Change, Disclaimer, Person};
+use posthouse_mta::disclaimer::{
+    RenderedDisclaimer, SenderFields, validate_html, validate_placeholders,
+};
+use uuid::Uuid;
+
+use super::{domains, relay::apply_audited};
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+
+const MAX_TEMPLATE_BYTES: usize = 16 << 10;
+
+fn validate_form(form: &DisclaimerForm) -> Result<Disclaimer, Problem> {
+    let text = validate::bounded("text", &form.text, MAX_TEMPLATE_BYTES, true)?;
+    let html = validate::bounded("html", &form.html, MAX_TEMPLATE_BYTES, true)?;
+    validate_placeholders(&text).map_err(|error| Problem::invalid("text", error))?;
+    validate_html(&html).map_err(|error| Problem::invalid("html", error))?;
+    let disclaimer =
+        Disclaimer { enabled: form.enabled, text, html, external_only: form.external_only };
+    let sample = RenderedDisclaimer::new(&disclaimer, &sample_fields("example.com"));
+    if disclaimer.enabled && sample.text.is_empty() {
+        return Err(Problem::invalid("text", "an enabled disclaimer must contain text"));
+    }
+    Ok(disclaimer)
+}
+
+fn sample_fields(domain: &str) -> SenderFields {
+    let person = Person {
+        given_name: "Alex".into(),
+        surname: "Sample".into(),
+        title: "Account Manager".into(),
+        department: "Sales".into(),
+        company: "Example Ltd".into(),
+        office: "Room 12".into(),
+        phone: "+44 20 7946 0001".into(),
+        mobile: "+44 7700 900001".into(),
+        fax: "+44 20 7946 0002".into(),
+        postal_address: "1 Sample Street, London".into(),
+        ..Person::default()
+    };
+    SenderFields::new("Alex Sample", &format!("alex.sample@{domain}"), &person)
+}
+
+/// Returns the disclaimer of a domain.
+#[operation(GET "/domains/{id}/disclaimer", SeeAccounts, tag = "domains")]
+async fn get_disclaimer(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<DisclaimerForm>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    Ok(Json(context.directory.get::<Disclaimer>(domain.id)?.unwrap_or_default().into()))
+}
+
+/// Replaces the disclaimer of a domain.
+#[operation(PUT "/domains/{id}/disclaimer", ChangeAccounts, tag = "domains")]
+async fn put_disclaimer(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(form): Input<DisclaimerForm>,
+) -> Result<Json<DisclaimerForm>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    let disclaimer = validate_form(&form)?;
+    let state = if disclaimer.enabled { "enabled" } else { "disabled" };
+    let text = format!("changed the disclaimer of {}, which is {state}", domain.name);
+    let change = Change::put_unless_default(domain.id, &disclaimer);
+    apply_audited(&context, caller, change, text).await?;
+    Ok(Json(disclaimer.into()))
+}
+
+/// Returns a disclaimer with the directory fields of a sender filled in. This operation changes
+/// nothing.
+#[operation(POST "/domains/{id}/disclaimer/preview", SeeAccounts, without_quorum, tag = "domains")]
+async fn preview_disclaimer(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<DisclaimerPreviewInput>,
+) -> Result<Json<DisclaimerPreview>, Problem> {
+    let domain = domains::find(&context, &caller, id)?;
+    let disclaimer = validate_form(&DisclaimerForm { enabled: false, ..input.disclaimer })?;
+    let fields = match input.sender.as_deref().map(str::trim).filter(|sender| !sender.is_empty()) {
+        Some(sender) => {
+            let owner = context.directory.address_owner(sender);
+            let owner = owner.filter(|owner| caller.can_see(owner.domain)).ok_or_else(|| {
+                Problem::invalid("sender", "no user or group has this email address")
+            })?;
+            SenderFields::of(&owner, sender)
+        }
+        None => sample_fields(&domain.name),
+    };
+    let RenderedDisclaimer { text, html } = RenderedDisclaimer::new(&disclaimer, &fields);
+    Ok(Json(DisclaimerPreview { text, html }))
+}

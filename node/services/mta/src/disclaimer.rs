@@ -1,0 +1,182 @@
+//! Disclaimers: validates a domain's templates, fills in the sender's directory fields and adds the
+//! result to a message.
+
+pub(crate) mod fuzz;
+mod quote;
+mod splice;
+#[cfg(test)]
+mod tests;
+
+use posthouse_directory::{Account, AccountId, Directory, Disclaimer, Person};
+use posthouse_exchange::message::html_to_text;
+use posthouse_mime::{
+    Header,
+    compose::single_line,
+    html::{escape_html, plain::to_html},
+};
+
+use crate::template;
+
+/// The internal header field that tells the queue to add the disclaimer when it sends the message to
+/// an external recipient. Its value is the id of the submitting account.
+pub(crate) const PENDING_FIELD: &str = "X-Posthouse-Disclaimer";
+
+/// The reason why a message does not get its domain's disclaimer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum SkipReason {
+    #[error("the message has no external recipient")]
+    Internal,
+    #[error("the message already contains it")]
+    AlreadyPresent,
+    #[error("the message is signed or encrypted")]
+    Protected,
+    #[error("the message is a meeting message")]
+    Meeting,
+    #[error("the message is a report")]
+    Report,
+    #[error("the message is in TNEF format (winmail.dat)")]
+    Tnef,
+    #[error("the message is resent")]
+    Resent,
+    #[error("the message has no text body")]
+    NoText,
+    #[error("the charset of the message is unsupported or wrongly declared")]
+    Charset,
+    #[error("the MIME structure of the message is malformed")]
+    Malformed,
+    #[error("all directory fields that it uses are empty for the sender")]
+    Empty,
+    #[error("the stored disclaimer is unreadable")]
+    Unreadable,
+}
+
+/// The values of the placeholders for one sender. Each is a single line.
+pub struct SenderFields([(&'static str, String); 12]);
+
+impl SenderFields {
+    /// Returns the fields of an account that sends from `address`.
+    pub fn of(account: &Account, address: &str) -> Self {
+        let person = account.user().map(|user| user.person.clone()).unwrap_or_default();
+        Self::new(account.display_name_or_login(), address, &person)
+    }
+
+    pub fn new(name: &str, address: &str, person: &Person) -> Self {
+        let fields: [(_, &str); 12] = [
+            ("name", name),
+            ("given_name", &person.given_name),
+            ("surname", &person.surname),
+            ("mail", address),
+            ("title", &person.title),
+            ("department", &person.department),
+            ("company", &person.company),
+            ("office", &person.office),
+            ("phone", &person.phone),
+            ("mobile", &person.mobile),
+            ("fax", &person.fax),
+            ("postal_address", &person.postal_address),
+        ];
+        let join_lines = |value: &str| value.trim().lines().collect::<Vec<_>>().join(", ");
+        Self(fields.map(|(name, value)| (name, single_line(&join_lines(value)))))
+    }
+
+    fn get(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
+    }
+
+    fn escaped(&self) -> Self {
+        let escape = |value: &str| escape_html(value).replace('\'', "&#39;");
+        Self(self.0.each_ref().map(|(name, value)| (*name, escape(value))))
+    }
+
+    /// Fills in a template. A line is omitted if it has placeholders and all of them are empty.
+    fn fill(&self, text: &str) -> String {
+        let is_kept = |line: &&str| {
+            let mut values = template::placeholders(line).map(|name| self.get(name)).peekable();
+            values.peek().is_none() || values.any(|value| value != Some(""))
+        };
+        let lines =
+            text.lines().flat_map(|line| line.split('\r')).map(str::trim_end).filter(is_kept);
+        let lines: Vec<_> = lines.map(|line| template::fill(line, |name| self.get(name))).collect();
+        lines.join("\r\n").trim().to_owned()
+    }
+}
+
+/// Checks that a template uses only known placeholders.
+pub fn validate_placeholders(text: &str) -> Result<(), String> {
+    let fields = SenderFields::new("", "", &Person::default());
+    let Some(unknown) = template::placeholders(text).find(|name| fields.get(name).is_none()) else {
+        return Ok(());
+    };
+    let known = template::list(fields.0.iter().map(|(name, _)| *name));
+    Err(format!("{{{unknown}}} is not a placeholder; the placeholders are {known}"))
+}
+
+/// Checks that an HTML template can be inserted into the body of another document.
+pub fn validate_html(html: &str) -> Result<(), String> {
+    validate_placeholders(html)?;
+    let lower = html.to_ascii_lowercase();
+    let mut tags = lower.split('<').skip(1).filter_map(|tag| {
+        tag.trim_start_matches('/').split(|c: char| !c.is_ascii_alphanumeric()).next()
+    });
+    let forbidden = ["html", "head", "body", "meta", "base", "link", "style", "script"];
+    if let Some(tag) = tags.find(|tag| forbidden.contains(tag)) {
+        return Err(format!(
+            "<{tag}> is not allowed, because the disclaimer becomes part of the sender's HTML \
+             document; use only elements of the body, with style attributes"
+        ));
+    }
+    let compact = lower.replace(|c: char| c.is_whitespace() || matches!(c, '"' | '\''), "");
+    if ["src=data:", "src=cid:"].iter().any(|source| compact.contains(source)) {
+        return Err("embedded images are not supported; refer to an image by its HTTPS URL".into());
+    }
+    Ok(())
+}
+
+/// A disclaimer with the fields of one sender filled in. Its lines are separated by CRLF.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RenderedDisclaimer {
+    pub text: String,
+    pub html: String,
+}
+
+impl RenderedDisclaimer {
+    pub fn new(disclaimer: &Disclaimer, fields: &SenderFields) -> Self {
+        let mut text = fields.fill(&disclaimer.text);
+        let mut html = fields.escaped().fill(&disclaimer.html);
+        if text.is_empty() {
+            text = html_to_text(&html);
+        } else if html.is_empty() {
+            html = to_html(&text, None);
+        }
+        Self { text, html }
+    }
+}
+
+/// The enabled disclaimer that applies to a submitted message.
+pub(crate) struct SelectedDisclaimer {
+    pub(crate) rendered: RenderedDisclaimer,
+    pub(crate) external_only: bool,
+}
+
+/// Returns the disclaimer of the From domain, with the fields of the From address's owner. The
+/// submitting user stands in if the address has no owner or is not in a local domain.
+pub(crate) fn select(
+    directory: &Directory,
+    user: AccountId,
+    message: &[u8],
+) -> Result<Option<SelectedDisclaimer>, SkipReason> {
+    let from = Header::parse(message).addresses("From").find_map(|one| one.mailbox.zip(one.host));
+    let Some((local_part, host)) = from else { return Ok(None) };
+    let user = directory.account(user);
+    let domain = directory.domain_by_name(&host).map(|domain| domain.id);
+    let Some(domain) = domain.or(user.as_ref().map(|user| user.domain)) else { return Ok(None) };
+    let stored = directory.get::<Disclaimer>(domain).map_err(|_| SkipReason::Unreadable)?;
+    let Some(disclaimer) = stored.filter(|disclaimer| disclaimer.enabled) else { return Ok(None) };
+    let address = format!("{local_part}@{host}");
+    let fields = match directory.address_owner(&address).or(user) {
+        Some(author) => SenderFields::of(&author, &address),
+        None => SenderFields::new("", &address, &Person::default()),
+    };
+    let rendered = RenderedDisclaimer::new(&disclaimer, &fields);
+    Ok(Some(SelectedDisclaimer { rendered, external_only: disclaimer.external_only }))
+}

@@ -1,0 +1,60 @@
+//! Adds the domain's disclaimer to a submitted message.
+
+use std::fmt;
+
+use posthouse_directory::AccountId;
+use posthouse_smtp_proto::Reply;
+
+use super::{Mta, mail::InboundMail};
+use crate::disclaimer::{self, PENDING_FIELD, SelectedDisclaimer, SkipReason};
+
+/// What happened to the disclaimer of a message, for message tracking.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum DisclaimerOutcome {
+    Added,
+    /// The message also has local recipients, so the queue adds the disclaimer when it sends.
+    Pending,
+    Skipped(SkipReason),
+}
+
+impl fmt::Display for DisclaimerOutcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Added => f.write_str("disclaimer added"),
+            Self::Pending => f.write_str("disclaimer added for the external recipients"),
+            Self::Skipped(reason) => write!(f, "disclaimer not added, because {reason}"),
+        }
+    }
+}
+
+impl Mta {
+    /// Returns the message to store. The outcome is `None` if the domain has no disclaimer.
+    pub(super) async fn add_disclaimer(
+        &self,
+        mail: &InboundMail<'_>,
+        user: AccountId,
+        message: Vec<u8>,
+    ) -> Result<(Vec<u8>, Option<DisclaimerOutcome>), Reply> {
+        let skipped = |reason| Some(DisclaimerOutcome::Skipped(reason));
+        let SelectedDisclaimer { rendered, external_only } =
+            match disclaimer::select(&self.directory, user, &message) {
+                Ok(Some(selected)) => selected,
+                Ok(None) => return Ok((message, None)),
+                Err(reason) => return Ok((message, skipped(reason))),
+            };
+        if external_only && mail.external.is_empty() {
+            return Ok((message, skipped(SkipReason::Internal)));
+        }
+        // One command stores one message for all recipients, so two versions cannot be stored.
+        let is_pending = external_only && mail.plan.len() > mail.external.len();
+        let add = move || match rendered.add_to(&message) {
+            Ok(_) if is_pending => {
+                let field = format!("{PENDING_FIELD}: {}\r\n", user.0);
+                ([field.as_bytes(), &message].concat(), Some(DisclaimerOutcome::Pending))
+            }
+            Ok(changed) => (changed, Some(DisclaimerOutcome::Added)),
+            Err(reason) => (message, skipped(reason)),
+        };
+        self.env.blocking(add).await.map_err(|_| Reply::StoreUnavailable)
+    }
+}

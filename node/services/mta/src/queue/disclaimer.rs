@@ -1,0 +1,35 @@
+//! Adds a disclaimer that is meant only for the external recipients of a message that also has local
+//! ones. All other messages get their disclaimer at submission.
+
+use std::sync::Arc;
+
+use posthouse_directory::AccountId;
+use posthouse_mime::Header;
+use posthouse_store::Message;
+
+use super::active::{ActiveEntry, LoadError};
+use crate::disclaimer::{self, PENDING_FIELD};
+
+impl ActiveEntry<'_> {
+    /// Returns the message as the recipients in `domain` receive it.
+    pub(super) async fn message_for(&self, domain: &str) -> Result<Arc<Message>, LoadError> {
+        let (message, directory) = (self.message().await?, &self.context.directory);
+        let is_external = || directory.domain_by_name(domain).is_none();
+        let user = submitting_user(&message.0).filter(|_| is_external());
+        let selected =
+            user.and_then(|user| disclaimer::select(directory, user, &message.0).ok()?);
+        let Some(selected) = selected else { return Ok(message) };
+        let add = move || match selected.rendered.add_to(&message.0) {
+            Ok(changed) => Arc::new(Message(changed.into())),
+            Err(_) => message,
+        };
+        self.context.env.blocking(add).await.map_err(|_| LoadError::Unavailable)
+    }
+}
+
+/// Returns the user who submitted the message, if its disclaimer is pending.
+fn submitting_user(message: &[u8]) -> Option<AccountId> {
+    let header = Header::parse(message);
+    let field = header.all(PENDING_FIELD).next()?;
+    header.text(&field).trim().parse().ok().map(AccountId)
+}
