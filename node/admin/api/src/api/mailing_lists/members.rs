@@ -1,0 +1,238 @@
+//! The members of a mailing list, and their import and export as CSV.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use axum::{Json, extract::State};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{
+    ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView, MailingListView,
+};
+use posthouse_directory::{AccountId, AccountKind, Change, ListMember, MemberStatus};
+use posthouse_import::{csv, spreadsheet::unescape_formulas};
+use posthouse_mime::fold_case;
+use posthouse_mta::{List, ListError};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::{find, find_modifiable, recipient, service, view};
+use crate::{
+    Caller, HttpContext, Input, Problem,
+    api::{accounts, groups, imports::MAX_TABLE_BYTES},
+    problem::{Params, PathParams},
+    validate,
+};
+
+const STATUSES: [(&str, MemberStatus); 4] = [
+    ("subscribed", MemberStatus::Subscribed),
+    ("pending", MemberStatus::Pending),
+    ("suspended", MemberStatus::Suspended),
+    ("unsubscribed", MemberStatus::Unsubscribed),
+];
+
+/// The members to list.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct MemberFilter {
+    /// Matches the address, the name or the status, ignoring case.
+    #[serde(default)]
+    search: String,
+    /// The maximum number of members. The default is 200.
+    limit: Option<usize>,
+}
+
+fn status_name(status: MemberStatus) -> &'static str {
+    STATUSES.iter().find(|(_, known)| *known == status).map_or("", |(name, _)| name)
+}
+
+fn parse_status(text: &str) -> Option<MemberStatus> {
+    STATUSES.iter().find(|(name, _)| text.eq_ignore_ascii_case(name)).map(|(_, status)| *status)
+}
+
+/// Removes the first field that `parse` accepts, and returns its value.
+fn take_first<T>(fields: &mut Vec<String>, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
+    let (at, value) = fields.iter().enumerate().find_map(|(at, one)| Some((at, parse(one)?)))?;
+    fields.remove(at);
+    Some(value)
+}
+
+/// Parses a table with an optional header row. The columns may be in any order, because the address
+/// and the status are recognised by their values. The first other value is the name.
+fn parse_table(text: &str) -> Result<Vec<ListMember>, String> {
+    let (text, declared) = csv::normalise(text);
+    let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
+    let separator = declared.or_else(|| csv::SEPARATORS.into_iter().find(|c| first.contains(*c)));
+    let mut members = Vec::new();
+    for (index, record) in
+        csv::parse(&text, separator.unwrap_or(';'), usize::MAX)?.iter().enumerate()
+    {
+        let mut fields: Vec<_> = record.fields.iter().map(|one| unescape_formulas(one)).collect();
+        let Some(address) = take_first(&mut fields, List::parse_address) else {
+            if index == 0 && !fields.concat().contains('@') {
+                continue;
+            }
+            return Err(format!("line {}: there is no valid address", record.line));
+        };
+        let status = take_first(&mut fields, parse_status).unwrap_or(MemberStatus::Subscribed);
+        let name = fields.into_iter().find(|field| !field.is_empty()).unwrap_or_default();
+        if name.contains(char::is_control) {
+            return Err(format!("line {}: the name contains a control character", record.line));
+        }
+        members.push(ListMember { address, name, status });
+    }
+    Ok(members)
+}
+
+/// Returns the new status of each address that the input names, by canonical address.
+fn wanted_members(
+    context: &HttpContext,
+    caller: &Caller,
+    list: &List,
+    input: &ListMemberChange,
+) -> Result<BTreeMap<String, (String, MemberStatus)>, Problem> {
+    let mut wanted = BTreeMap::new();
+    for member in parse_table(&input.csv).map_err(|text| Problem::invalid("csv", text))? {
+        let address = list.canonical(&recipient(context, caller, "csv", &member.address)?);
+        if list.status(&address).is_none() {
+            wanted.insert(address, (validate::line("csv", &member.name)?, member.status));
+        }
+    }
+    for address in validate::lines("add", &input.add)? {
+        let address = list.canonical(&recipient(context, caller, "add", &address)?);
+        wanted.insert(address, (String::new(), MemberStatus::Subscribed));
+    }
+    for address in validate::lines("remove", &input.remove)? {
+        if list.status(&address).is_none() {
+            return Err(Problem::invalid("remove", format!("{address} is not on the list")));
+        }
+        wanted.insert(list.canonical(&address), (String::new(), MemberStatus::Unsubscribed));
+    }
+    if wanted.get(&list.address).is_some_and(|(_, status)| *status != MemberStatus::Unsubscribed) {
+        return Err(Problem::invalid("add", "a mailing list cannot be its own member"));
+    }
+    Ok(wanted)
+}
+
+/// Lists the members of a mailing list, including those of nested groups.
+#[operation(GET "/mailing-lists/{id}/members", SeeAccounts, tag = "groups")]
+async fn list_mailing_list_members(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(filter): Params<MemberFilter>,
+) -> Result<Json<ListMemberPage>, Problem> {
+    let search = fold_case(&validate::line("search", &filter.search)?);
+    let mut members = find(&context, &caller, id)?.members()?;
+    members.retain(|one| {
+        status_name(one.status).eq_ignore_ascii_case(&search)
+            || [&one.address, &one.name].iter().any(|text| fold_case(text).contains(&search))
+    });
+    // Applicants come first, because they await a decision.
+    members.sort_by_key(|one| one.status != MemberStatus::Pending);
+    let total = members.len();
+    let view = |ListMember { address, name, status }| ListMemberView { address, name, status };
+    let items = members.into_iter().take(filter.limit.unwrap_or(200)).map(view).collect();
+    Ok(Json(ListMemberPage { items, total }))
+}
+
+/// Returns all members as a CSV table in which no cell is a formula.
+#[operation(GET "/mailing-lists/{id}/members/export", SeeAccounts, tag = "groups")]
+async fn export_mailing_list_members(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<ListMemberTable>, Problem> {
+    let members = find(&context, &caller, id)?.members()?;
+    let rows = members.iter().map(|one| [&*one.address, &one.name, status_name(one.status)]);
+    let csv = [["Address", "Name", "Status"]].into_iter().chain(rows).map(csv::line).collect();
+    Ok(Json(ListMemberTable { csv }))
+}
+
+/// Adds and removes members. Users, groups and contacts become members of the list's group, so that
+/// the list follows the directory. Only applicants are notified.
+#[operation(POST "/mailing-lists/{id}/members", ChangeAccounts, max_body = MAX_TABLE_BYTES,
+    tag = "groups")]
+async fn change_mailing_list_members(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<ListMemberChange>,
+) -> Result<Json<MailingListView>, Problem> {
+    let list = find_modifiable(&context, &caller, id)?;
+    let wanted = wanted_members(&context, &caller, &list, &input)?;
+    let new = wanted.keys().filter(|address| list.status(address).is_none()).count();
+    if new > 0 && list.members()?.len() + new > List::MAX_MEMBERS {
+        return Err(ListError::Full.into());
+    }
+    let direct: Vec<AccountId> = match &accounts::find(&context, &caller, "group", id)?.kind {
+        AccountKind::Group(group) => group.members.clone(),
+        _ => Vec::new(),
+    };
+    let (mut add, mut remove, mut changes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut applicants = Vec::new();
+    for (address, (name, status)) in &wanted {
+        let owner =
+            context.directory.address_owner(address).filter(|one| caller.can_see(one.domain));
+        match (owner.map(|owner| owner.id), *status) {
+            _ if list.status(address) == Some(MemberStatus::Pending) => {
+                applicants.push((address, *status == MemberStatus::Subscribed));
+            }
+            (Some(owner), MemberStatus::Subscribed) => {
+                add.extend(Some(owner).filter(|_| !list.is_in_group(address)));
+                changes.extend(list.forget(address));
+            }
+            (Some(owner), MemberStatus::Unsubscribed) if direct.contains(&owner) => {
+                remove.push(owner);
+                // Somebody who is also in a nested group must not stay subscribed through it.
+                let groups = context.directory.memberships(owner);
+                changes.extend(match groups.iter().any(|group| direct.contains(group)) {
+                    true => list.set_status(address, name, *status),
+                    false => list.forget(address),
+                });
+            }
+            _ => changes.extend(list.set_status(address, name, *status)),
+        }
+    }
+    if !add.is_empty() || !remove.is_empty() {
+        changes.push(groups::member_change(&context, &caller, id, &add, &remove)?);
+    }
+    let named: Vec<&str> = wanted.keys().map(String::as_str).take(10).collect();
+    let (count, named) = (wanted.len(), named.join(", "));
+    changes.push(Change::Audit(format!(
+        "mailing list {}: changed {count} members: {named}",
+        list.address
+    )));
+    context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
+    for (address, accept) in applicants {
+        service(&context)?.decide_subscription(&list, address, accept).await?;
+    }
+    let group = accounts::find(&context, &caller, "group", id)?;
+    view(&context, &group).map(Json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tables_are_read_in_any_column_order_and_bad_rows_are_named() {
+        let read = |text: &str| {
+            let show = |one: ListMember| format!("{} {} {:?}", one.address, one.name, one.status);
+            parse_table(text).map(|all| all.into_iter().map(show).collect::<Vec<_>>().join("|"))
+        };
+        let exported = csv::line(["a@x.test", "=1+1", "suspended"]);
+        for (text, expected) in [
+            ("", Ok("")),
+            ("A@x.test\r\n", Ok("a@x.test  Subscribed")),
+            ("Name,Mail\n\"Berg, Anna\",a@x.test", Ok("a@x.test Berg, Anna Subscribed")),
+            (&exported, Ok("a@x.test =1+1 Suspended")),
+            ("Address;Status\na@x.test;Unsubscribed", Ok("a@x.test  Unsubscribed")),
+            ("suspended,Anna,a@x.test", Ok("a@x.test Anna Suspended")),
+            ("a@x.test,A\u{1b}", Err("line 1: the name contains a control character")),
+            ("a@x.test\nnobody", Err("line 2: there is no valid address")),
+            ("a b@x.test", Err("line 1: there is no valid address")),
+        ] {
+            assert_eq!(read(text).as_deref().map_err(String::as_str), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! `posthouse mailing-list`: mailing lists, their members and their held posts.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, anyhow};
+use clap::Subcommand;
+use posthouse_api_types::{
+    AccountInput, GroupFolderForm, HeldMessageList, HeldMessagePreview, ListMemberChange,
+    ListMemberPage, ListMemberTable, ListMemberView, MailingListInput, MailingListPage,
+    MailingListView, ModerationInput,
+};
+use posthouse_import::charset;
+use posthouse_net::percent;
+use serde_json::{Value, json};
+
+use super::{CliSession, accounts::set_fields, output::TableColumn, quarantine};
+
+const KIND: &str = "mailing-lists";
+
+const LISTS: &[TableColumn<MailingListView>] = &[
+    ("ADDRESS", |list| json!(list.account.mail)),
+    ("NAME", |list| json!(list.account.display_name)),
+    ("MEMBERS", |list| json!(list.member_count)),
+    ("SUBSCRIPTION", |list| json!(list.options.subscription)),
+];
+
+const MEMBERS: &[TableColumn<ListMemberView>] = &[
+    ("ADDRESS", |member| json!(member.address)),
+    ("NAME", |member| json!(member.name)),
+    ("STATUS", |member| json!(member.status)),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum MailingListCommand {
+    /// List mailing lists.
+    List,
+    /// Show a mailing list and its options.
+    Show {
+        /// Name or address of the list.
+        name: String,
+    },
+    /// Add a mailing list.
+    Add {
+        /// Address of the list, or its local part in the primary domain.
+        name: String,
+        /// Options, as for `set`.
+        #[arg(value_name = "OPTION=VALUE")]
+        options: Vec<String>,
+    },
+    /// Change options: `subscription=open non_member_posts=moderated display_name=News
+    /// 'moderators=["anna@example.com"]'`.
+    Set {
+        /// Name or address of the list.
+        name: String,
+        /// The options that `show` lists, `display_name`, `description` or `published`.
+        #[arg(required = true, value_name = "OPTION=VALUE")]
+        options: Vec<String>,
+    },
+    /// Remove a mailing list and its members. Its archive folder stays.
+    Remove {
+        /// Name or address of the list.
+        name: String,
+    },
+    /// List the members, or add and remove members.
+    Members {
+        /// Name or address of the list.
+        name: String,
+        /// Add this address, resume it or approve its subscription. Can be repeated.
+        #[arg(long, value_name = "ADDRESS")]
+        add: Vec<String>,
+        /// Remove this address or reject its subscription. Can be repeated.
+        #[arg(long, value_name = "ADDRESS")]
+        remove: Vec<String>,
+        /// Add the members in this CSV file.
+        #[arg(long, value_name = "FILE")]
+        import: Option<PathBuf>,
+    },
+    /// Write the members to a CSV file.
+    Export {
+        /// Name or address of the list.
+        name: String,
+        /// The file to create.
+        file: PathBuf,
+    },
+    /// List the posts that await moderation, or show one.
+    Posts {
+        /// Name or address of the list.
+        name: String,
+        /// Id of the post to show.
+        post: Option<String>,
+    },
+    /// Distribute a held post.
+    Approve {
+        /// Name or address of the list.
+        name: String,
+        /// Id of the post.
+        post: String,
+    },
+    /// Delete a held post and tell its author.
+    Reject {
+        /// Name or address of the list.
+        name: String,
+        /// Id of the post.
+        post: String,
+    },
+    /// Show or set the public folder that archives the posts.
+    Archive {
+        /// Name or address of the list.
+        name: String,
+        /// Name of the public folder. An empty name turns the archive off.
+        folder: Option<String>,
+    },
+}
+
+pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Result<()> {
+    use MailingListCommand::*;
+    let path = async |name: &str| anyhow::Ok(format!("{KIND}/{}", session.id(KIND, name).await?));
+    match command {
+        List => {
+            let page = session.get_as::<MailingListPage>(KIND).await?;
+            session.print_rows(&page.json, &page.items, Some(page.total), LISTS)
+        }
+        Show { name } => session.print_object(&session.find(KIND, &name).await?),
+        Add { name, options } => {
+            let (local, host) = name.split_once('@').map_or((&*name, None), |(l, h)| (l, Some(h)));
+            let domain = session.optional_uuid("domains", host).await?;
+            let account = AccountInput { domain, ..AccountInput::named(local) };
+            let mut input =
+                serde_json::to_value(MailingListInput { account, options: Default::default() })?;
+            set_options(&mut input, &options)?;
+            let created = session.post(KIND, &input).await?;
+            session.print_success(&format!("The mailing list {name} was added."), &created)
+        }
+        Set { name, options } => {
+            let changed = session.edit(KIND, &name, |list| set_options(list, &options)).await?;
+            session.print_success(&format!("{name} was changed."), &changed)
+        }
+        Remove { name } => {
+            session.delete(&format!("groups/{}", session.id(KIND, &name).await?)).await?;
+            session.print_success(&format!("{name} was removed."), &Value::Null)
+        }
+        Members { name, add, remove, import } => {
+            let path = format!("{}/members", path(&name).await?);
+            if add.is_empty() && remove.is_empty() && import.is_none() {
+                let all = format!("{path}?limit={}", u32::MAX);
+                let page = session.get_as::<ListMemberPage>(&all).await?;
+                return session.print_rows(&page.json, &page.items, Some(page.total), MEMBERS);
+            }
+            let csv = import.map(read_table).transpose()?.unwrap_or_default();
+            let change = ListMemberChange { add, remove, csv };
+            let list = session.post_as::<MailingListView>(&path, &change).await?;
+            session.print_success(&format!("{name} has {} members.", list.member_count), &list.json)
+        }
+        Export { name, file } => {
+            let path = format!("{}/members/export", path(&name).await?);
+            let table = session.get_as::<ListMemberTable>(&path).await?;
+            // Spreadsheets recognise UTF-8 only by its byte order mark.
+            std::fs::write(&file, format!("\u{feff}{}", table.csv))
+                .with_context(|| format!("cannot write {}", file.display()))?;
+            session.print_success(&format!("{} was written.", file.display()), &Value::Null)
+        }
+        Posts { name, post: None } => {
+            let path = format!("{}/posts", path(&name).await?);
+            let held = session.get_as::<HeldMessageList>(&path).await?;
+            session.print_rows(&held.json, &held.items, Some(held.total), quarantine::COLUMNS)
+        }
+        Posts { name, post: Some(post) } => {
+            let path = format!("{}/posts/{}", path(&name).await?, percent::encode(&post));
+            let preview = session.get_as::<HeldMessagePreview>(&path).await?;
+            session.print_success(&quarantine::describe(&preview), &preview.json)
+        }
+        Approve { name, post } => moderate(session, &path(&name).await?, &post, true).await,
+        Reject { name, post } => moderate(session, &path(&name).await?, &post, false).await,
+        Archive { name, folder } => public_folder(session, KIND, &name, folder).await,
+    }
+}
+
+/// Applies assignments to a list in its JSON form.
+fn set_options(list: &mut Value, assignments: &[String]) -> Result<()> {
+    for assignment in assignments {
+        let name = assignment.split('=').next().unwrap_or_default();
+        let target = match name {
+            "display_name" | "description" | "published" => &mut *list,
+            _ => list.get_mut("options").context("the list has no options")?,
+        };
+        set_fields(target, std::slice::from_ref(assignment))?;
+    }
+    Ok(())
+}
+
+fn read_table(file: PathBuf) -> Result<String> {
+    let name = file.display();
+    let bytes = std::fs::read(&file).with_context(|| format!("cannot read {name}"))?;
+    charset::decode_unicode(&bytes).ok_or_else(|| anyhow!("{name} is not UTF-8: save it as UTF-8"))
+}
+
+async fn moderate(session: &CliSession, list: &str, post: &str, approve: bool) -> Result<()> {
+    let path = format!("{list}/posts/{}", percent::encode(post));
+    session.post(&path, &ModerationInput { approve }).await?;
+    let verb = if approve { "approved" } else { "rejected" };
+    session.print_success(&format!("The post was {verb}."), &Value::Null)
+}
+
+/// Shows or sets the public folder of a group or mailing list.
+pub(super) async fn public_folder(
+    session: &CliSession,
+    kind: &str,
+    name: &str,
+    folder: Option<String>,
+) -> Result<()> {
+    let path = format!("groups/{}/public-folder", session.id(kind, name).await?);
+    session.print_object(&match folder {
+        Some(folder) => session.put(&path, &GroupFolderForm { folder }).await?,
+        None => session.get(&path).await?,
+    })
+}

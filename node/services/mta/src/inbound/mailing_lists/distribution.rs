@@ -1,0 +1,181 @@
+//! Sends a post to the members and files it in the archive.
+
+use std::{collections::HashSet, net::Ipv4Addr, time::Duration};
+
+use posthouse_directory::{AccountId, DeliveryTarget, GroupFolder, MemberStatus};
+use posthouse_filter::sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, authenticate};
+use posthouse_smtp_proto::Reply;
+use posthouse_store::{
+    DeliveryFolder, Envelope, Flags, FolderDelivery, FolderId, LocalRecipient, MailboxId, Message,
+    RelayRecipient, Request, Response,
+};
+use tokio::{runtime::Handle, time::Instant};
+
+use super::{
+    List, ListError, MailingLists, Result, Trigger, incoming::Incoming, notices::NOTIFY_FAILURE,
+    rewrite, unavailable,
+};
+use crate::{
+    inbound::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient},
+    message::with_delivered_to,
+};
+
+const DNS_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl MailingLists {
+    /// Spools the post for all members with one command, so that a retry after a change of the
+    /// members neither omits nor repeats anybody.
+    pub(super) async fn distribute(
+        &self,
+        list: &List,
+        trigger: Trigger,
+        mail: &Incoming<'_>,
+    ) -> Result<String> {
+        let trigger = trigger.derive("distribution");
+        let (mta, own) = (self.mta.clone(), list.clone());
+        let (original, post, runtime) =
+            (mail.envelope.clone(), mail.message.clone(), Handle::current());
+        let prepare = move || {
+            let mail = Incoming::new(&original, &own.address, &post);
+            let decorated = rewrite::decorate(&own, &post.0);
+            let build = |replaces_from| {
+                rewrite::with_list_header(&own, &mail, &decorated, trigger.delivery, replaces_from)
+            };
+            let mut message = build(false);
+            if runtime.block_on(mta.fails_dmarc(&own, &mail, &message)) {
+                message = build(true);
+            }
+            mta.list_recipients(&own, &mail).map(|relay| (Message(message.into()), relay))
+        };
+        let (message, relay) = self.mta.env.blocking(prepare).await.map_err(unavailable)??;
+        let envelope = Envelope {
+            sender: list.service_address("bounces"),
+            envelope_id: None,
+            return_full: false,
+            eight_bit: !message.0.is_ascii(),
+            utf8: mail.envelope.utf8,
+        };
+        let count = relay.len();
+        let request = Request::SpoolBatches {
+            delivery: trigger.delivery,
+            envelope: envelope.clone(),
+            relay,
+            message: message.clone(),
+        };
+        self.write(trigger.store, request).await?;
+        let archive = match self.file(list.id, trigger, &envelope, &message).await {
+            Err(ListError::NoFolder) => " (its archive folder does not exist)",
+            result => result.map(|()| "")?,
+        };
+        Ok(format!("queued it for {count} recipients{archive}"))
+    }
+
+    /// Delivers a message to the public folder of a group, if the group has one.
+    pub(super) async fn file(
+        &self,
+        group: AccountId,
+        trigger: Trigger,
+        envelope: &Envelope,
+        message: &Message,
+    ) -> Result<()> {
+        let Mta { directory, stores, .. } = &*self.mta;
+        let Some(GroupFolder { owner, folder }) = directory.get(group)? else { return Ok(()) };
+        directory.entry(owner).ok_or(ListError::NoFolder)?;
+        let (mailbox, folder) = (MailboxId(owner.0), FolderId(folder));
+        // The store would deliver to a hidden inbox in place of a missing folder.
+        match stores.with_timeout(STORE_TIMEOUT).request(Request::Folders { mailbox }).await? {
+            Response::Folders(all)
+                if all.iter().any(|one| one.id == folder && one.is_present()) => {}
+            Response::Folders(_) => return Err(ListError::NoFolder),
+            other => return Err(unavailable(format!("cannot list the public folders: {other:?}"))),
+        }
+        let address = directory.addresses_of(group).into_iter().next().unwrap_or_default();
+        let copy = FolderDelivery {
+            recipient: LocalRecipient { mailbox, address },
+            destination: DeliveryFolder::Folder(folder),
+            flags: Flags::default(),
+        };
+        // Delivered-To may name another recipient of the same transaction.
+        let changed = with_delivered_to(&message.0, None).map(|bytes| Message(bytes.into()));
+        let request = Request::DeliverTo {
+            delivery: trigger.derive("public folder").delivery,
+            envelope: envelope.clone(),
+            local: vec![copy],
+            relay: Vec::new(),
+            message: changed.unwrap_or_else(|| message.clone()),
+        };
+        self.write(stores.store_of(mailbox), request).await
+    }
+}
+
+impl Mta {
+    /// Returns whether the members' servers would refuse or quarantine `message` because of its
+    /// From field. It runs the check of a receiving server on the message as it is distributed.
+    async fn fails_dmarc(&self, list: &List, mail: &Incoming<'_>, message: &[u8]) -> bool {
+        if list.options.hide_sender {
+            return false;
+        }
+        let Some((_, host)) = mail.author.as_deref().and_then(|one| one.rsplit_once('@')) else {
+            return true;
+        };
+        // The list's own signature is aligned with its domain, and must not vouch for a forgery.
+        if list.address.ends_with(&format!("@{host}")) {
+            return !mail.is_authenticated;
+        }
+        let Some(dns) = self.resolver.as_ref().and_then(|resolver| resolver.first()) else {
+            return true;
+        };
+        let (client, sender) = (Ipv4Addr::UNSPECIFIED.into(), &list.service_address("bounces"));
+        let connection = ConnectionInfo { client, helo: &self.host, host: &self.host, sender };
+        let dmarc =
+            authenticate(&dns, &connection, message, Instant::now() + DNS_TIMEOUT).await.dmarc;
+        match dmarc.outcome {
+            AuthResult::Pass => false,
+            AuthResult::TempError => true,
+            _ => dmarc.policy != DmarcPolicy::None,
+        }
+    }
+
+    /// Returns the spool recipients of a post, sorted by domain so that batches need few
+    /// connections. Users' restrictions to their own domain apply as they do to a group.
+    fn list_recipients(&self, list: &List, mail: &Incoming<'_>) -> Result<Vec<RelayRecipient>> {
+        let author = mail.author.as_deref().filter(|_| mail.is_authenticated);
+        let author = author.and_then(|author| self.directory.address_owner(author));
+        let author = author.filter(|author| author.user().is_some()).map(|author| author.id);
+        let (mut recipients, mut seen) = (Vec::new(), HashSet::new());
+        for member in list.members()?.iter().filter(|one| one.status == MemberStatus::Subscribed) {
+            let resolution = self.directory.resolve(&member.address);
+            let mut targets = resolution.targets;
+            // The queue sends such an address to the other server of a split domain, or bounces it.
+            if targets.is_empty() {
+                targets.push(DeliveryTarget::Remote(member.address.clone()));
+            }
+            self.directory.apply_mail_limits(author, &mut targets)?;
+            let spooled = targets.into_iter().map(|one| self.list_recipient(&member.address, one));
+            recipients.extend(spooled.flatten().filter(|one| seen.insert(one.address.clone())));
+        }
+        if recipients.len() > 2 * List::MAX_MEMBERS {
+            return Err(ListError::Denied(Reply::ConfigurationError));
+        }
+        recipients.sort_by(|a, b| a.address.rsplit('@').next().cmp(&b.address.rsplit('@').next()));
+        Ok(recipients)
+    }
+
+    /// Mailboxes get no Delivered-To field, so that they all share one body. A member who forwards
+    /// mail is kept as the original recipient, for the unsubscribe link and for bounces.
+    fn list_recipient(&self, member: &str, target: DeliveryTarget) -> Option<RelayRecipient> {
+        let address = match target {
+            DeliveryTarget::Remote(address) => address,
+            DeliveryTarget::Mailbox(user) => match self.directory.old_server_address(user) {
+                Some(address) => address,
+                None => {
+                    let (address, notify) = (member.to_owned(), NOTIFY_FAILURE);
+                    let to = MailboxRecipient { address, notify, delivered_to: None };
+                    return self.spool_recipient(MailboxId(user.0), &to);
+                }
+            },
+        };
+        let original = (address != member && member.is_ascii()).then(|| format!("rfc822;{member}"));
+        Some(RelayRecipient { address, original, notify: NOTIFY_FAILURE })
+    }
+}

@@ -1,0 +1,219 @@
+//! Sends the automatic messages of a list, and limits how many of them external senders cause.
+
+use std::time::Duration;
+
+use posthouse_directory::Change;
+use posthouse_store::{Envelope, Message, RelayRecipient, Request};
+
+use super::{List, MailingLists, Result, Trigger, incoming::Incoming, rewrite::LOOP_FIELD};
+use crate::{
+    message::{Notification, strip_delivery_fields},
+    notices::Text,
+};
+
+/// The FAILURE bit of NOTIFY (RFC 3461 §4.1).
+pub(super) const NOTIFY_FAILURE: u8 = 2;
+pub(super) const DAY: Duration = Duration::from_secs(24 * 3600);
+const COUNTER_SPACE: &str = "list counter";
+
+/// The daily limits on replies to commands: for one address and list, one address, and one list.
+const REPLIES_PER_MEMBERSHIP: usize = 3;
+const REPLIES_PER_ADDRESS: usize = 20;
+const REPLIES_PER_LIST: usize = 500;
+/// The daily limit on notices of one kind to the moderators of a list.
+const MODERATOR_NOTICES: usize = 50;
+
+/// A limit on the events of one kind in a UTC day, which all nodes share.
+pub(super) struct DailyLimit {
+    key: Vec<u8>,
+    /// Eight bytes for each counted event, by which a repeated event is recognised.
+    events: Vec<u8>,
+    max: usize,
+}
+
+impl DailyLimit {
+    pub(super) fn new(list: &List, scope: &str, max: usize) -> Self {
+        let key = blake3::hash(format!("{} {scope}", today(list)).as_bytes()).as_bytes().to_vec();
+        let events = list.directory.ephemeral(COUNTER_SPACE, &key);
+        Self { key, events: events.map(|events| events.to_vec()).unwrap_or_default(), max }
+    }
+
+    pub(super) fn is_reached(&self) -> bool {
+        self.events.len() / 8 >= self.max
+    }
+}
+
+pub(super) fn today(list: &List) -> u64 {
+    list.directory.environment().clock.now().seconds() / DAY.as_secs()
+}
+
+/// An automatic message. `{list}` in its texts stands for the address of the list.
+pub(super) struct Notice<'a> {
+    pub(super) subject: Text,
+    pub(super) text: Text,
+    pub(super) values: &'a [(&'a str, &'a str)],
+    /// The token of the request that a reply confirms.
+    pub(super) token: Option<&'a str>,
+}
+
+impl<'a> Notice<'a> {
+    pub(super) fn new(subject: Text, text: Text, values: &'a [(&'a str, &'a str)]) -> Self {
+        Self { subject, text, values, token: None }
+    }
+
+    pub(super) fn confirming(self, token: &'a str) -> Self {
+        Self { token: Some(token), ..self }
+    }
+}
+
+impl MailingLists {
+    /// Counts an event against all limits. Returns `false`, and counts nothing, if one is reached.
+    pub(super) async fn count<const N: usize>(
+        &self,
+        trigger: Trigger,
+        limits: impl FnOnce() -> [DailyLimit; N],
+    ) -> Result<bool> {
+        let _counting = self.counting.lock().await;
+        let (limits, event) = (limits(), (trigger.delivery.0 as u64).to_be_bytes());
+        if limits.iter().all(|limit| limit.events.as_chunks::<8>().0.contains(&event)) {
+            return Ok(true);
+        }
+        if limits.iter().any(DailyLimit::is_reached) {
+            return Ok(false);
+        }
+        let expires = self.mta.env.clock.now().after(DAY);
+        let changes = limits.map(|limit| Change::PutEphemeral {
+            space: COUNTER_SPACE.to_owned(),
+            key: limit.key,
+            value: Some([&limit.events[..], &event].concat()),
+            expires,
+            only_new: false,
+        });
+        self.change(changes.into()).await.map(|()| true)
+    }
+
+    /// Counts a reply to an address that anybody can have named, and returns whether it may be sent.
+    pub(super) async fn may_reply(&self, list: &List, trigger: Trigger, to: &str) -> Result<bool> {
+        // Subaddresses reach the same mailbox, so they share its limits.
+        let (local, host) = to.rsplit_once('@').unwrap_or_default();
+        let to = format!("{}@{host}", local.split('+').next().unwrap_or_default());
+        let limit = |scope: String, max| DailyLimit::new(list, &format!("reply {scope}"), max);
+        let limits = || {
+            [
+                limit(format!("{} {to}", list.id.0), REPLIES_PER_MEMBERSHIP),
+                limit(to.clone(), REPLIES_PER_ADDRESS),
+                limit(list.id.0.to_string(), REPLIES_PER_LIST),
+            ]
+        };
+        self.count(trigger, limits).await
+    }
+
+    /// Sends a notice with the null sender, so that it causes neither a bounce nor a reply.
+    pub(super) async fn send(
+        &self,
+        list: &List,
+        trigger: Trigger,
+        to: &[String],
+        notice: Notice<'_>,
+    ) -> Result<()> {
+        let trigger = trigger.derive(notice.text.key());
+        let address = |suffix| {
+            list.service_address(&format!("{suffix}+{}", notice.token.unwrap_or_default()))
+        };
+        let url = format!("{}/list-link#{}", (self.public_url)(), notice.token.unwrap_or_default());
+        let (texts, reject) = (list.texts(), address("reject"));
+        let common = [("list", list.address.as_str()), ("url", &url), ("reject", &reject)];
+        let values = [&common, notice.values].concat();
+        let owner = list.service_address("owner");
+        let message = Notification {
+            host: &self.mta.host,
+            id: trigger.delivery.0,
+            at: self.mta.env.clock.now(),
+            from: &owner,
+            to: if let [only] = to { only } else { &owner },
+            subject: &texts.format(notice.subject, &values),
+            text: &texts.format(notice.text, &values),
+        }
+        .build();
+        let reply_to = notice.token.map(|_| format!("Reply-To: <{}>\r\n", address("confirm")));
+        let fields = format!(
+            "Return-Path: <>\r\nX-Auto-Response-Suppress: All\r\n{}",
+            reply_to.unwrap_or_default()
+        );
+        let envelope = Envelope {
+            sender: String::new(),
+            envelope_id: None,
+            return_full: false,
+            eight_bit: true,
+            utf8: to.iter().any(|address| !address.is_ascii()),
+        };
+        let message = [fields.as_bytes(), strip_delivery_fields(&message)].concat();
+        self.spool(trigger, envelope, to, message).await
+    }
+
+    /// Sends a notice to the moderators, unless they have had too many of its kind today.
+    pub(super) async fn notify_moderators(
+        &self,
+        list: &List,
+        trigger: Trigger,
+        notice: Notice<'_>,
+    ) -> Result<()> {
+        let scope = format!("{} {}", notice.text.key(), list.id.0);
+        if self.count(trigger, || [DailyLimit::new(list, &scope, MODERATOR_NOTICES)]).await? {
+            self.send(list, trigger, &list.moderators(), notice).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn send_help(
+        &self,
+        list: &List,
+        trigger: Trigger,
+        to: &str,
+    ) -> Result<String> {
+        if !self.may_reply(list, trigger, to).await? {
+            return Ok("ignored it, because the daily limit on replies is reached".to_owned());
+        }
+        let [subscribe, unsubscribe, owner] =
+            ["subscribe", "unsubscribe", "owner"].map(|suffix| list.service_address(suffix));
+        let values = [("subscribe", &*subscribe), ("unsubscribe", &unsubscribe), ("owner", &owner)];
+        let notice = Notice::new(Text::ListHelpSubject, Text::ListHelp, &values);
+        self.send(list, trigger, &[to.to_owned()], notice).await?;
+        Ok("sent the help text".to_owned())
+    }
+
+    pub(super) async fn forward_to_moderators(
+        &self,
+        list: &List,
+        trigger: Trigger,
+        mail: &Incoming<'_>,
+    ) -> Result<String> {
+        let owner = list.service_address("owner");
+        if mail.has_passed(&owner) {
+            return Ok("ignored it, because it has already forwarded it".to_owned());
+        }
+        let fields =
+            format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {owner}\r\n", mail.envelope.sender);
+        let message = [fields.as_bytes(), strip_delivery_fields(&mail.message.0)].concat();
+        self.spool(trigger, mail.envelope.clone(), &list.moderators(), message).await?;
+        Ok("forwarded it to the moderators".to_owned())
+    }
+
+    async fn spool(
+        &self,
+        Trigger { store, delivery }: Trigger,
+        envelope: Envelope,
+        to: &[String],
+        message: Vec<u8>,
+    ) -> Result<()> {
+        // A DSN would disclose the moderators' addresses, so none is requested.
+        let recipient = |address: &String| RelayRecipient {
+            address: address.clone(),
+            original: None,
+            notify: 0,
+        };
+        let (relay, message) = (to.iter().map(recipient).collect(), Message(message.into()));
+        let request = Request::DeliverOnce { delivery, envelope, local: vec![], relay, message };
+        self.write(store, request).await
+    }
+}

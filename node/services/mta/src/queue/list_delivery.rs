@@ -1,0 +1,157 @@
+//! Connects the queue to the mailing list service. Mail for a list is handed to the service. A
+//! distributed post is sent to each external member in a transaction of its own, and may use only a
+//! part of the connections, so that other mail does not wait for it.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+};
+
+use parking_lot::Mutex;
+use posthouse_cluster::GroupId;
+use posthouse_directory::{ListFunction, RelayDkim, key};
+use posthouse_filter::dkim::DomainSigner;
+use posthouse_mime::Header;
+use posthouse_store::{Message, RelayRecipient, SpoolEntry};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::{
+    QueueContext,
+    delivery_id::delivery,
+    dkim::sign,
+    retry::{DeliveryFailure, DeliveryOutcome},
+};
+use crate::{
+    List, ListError, MailingLists,
+    inbound::mailing_lists::{LIST_FIELD, Trigger, tokens::Keys, without_fields},
+    spool_flags::FLAG_MAILBOX,
+};
+
+/// The queue's state for mailing lists.
+#[derive(Default)]
+pub(super) struct ListDelivery {
+    service: Option<MailingLists>,
+    /// The connection permits of posts for each domain, and under `None` for all domains. An unused
+    /// semaphore is dropped, so its successor follows the current setting.
+    permits: Mutex<HashMap<Option<String>, Weak<Semaphore>>>,
+}
+
+impl ListDelivery {
+    /// Waits until posts use less than half of the `max` connections to `domain`.
+    async fn acquire(&self, domain: Option<&str>, max: u64) -> Option<OwnedSemaphorePermit> {
+        let semaphore = {
+            let mut all = self.permits.lock();
+            all.retain(|_, permits| permits.strong_count() > 0);
+            let slot = all.entry(domain.map(str::to_owned)).or_default();
+            let new = || Arc::new(Semaphore::new((max as usize / 2).max(1)));
+            let semaphore = slot.upgrade().unwrap_or_else(new);
+            *slot = Arc::downgrade(&semaphore);
+            semaphore
+        };
+        semaphore.acquire_owned().await.ok()
+    }
+}
+
+/// A distributed post, from which the copy for each member is built.
+pub(super) struct ListPost {
+    service: MailingLists,
+    list: List,
+    keys: Keys,
+    signer: Option<(Arc<DomainSigner>, String)>,
+    dkim: RelayDkim,
+}
+
+impl ListPost {
+    /// Returns the envelope sender and the message for one recipient. The signature covers the
+    /// member's own link (RFC 8058 §4). This function is CPU-intensive.
+    pub(super) fn copy_for(&self, to: &RelayRecipient, message: &[u8]) -> (String, Vec<u8>) {
+        let original = to.original.as_deref().and_then(|one| one.strip_prefix("rfc822;"));
+        let member = original.unwrap_or(&to.address);
+        let (sender, fields) = self.service.personalise(&self.keys, &self.list, member);
+        let rest = without_fields(message, |field| field.is("List-Unsubscribe"));
+        let copy = [fields.as_bytes(), &rest].concat();
+        let signed =
+            self.signer.as_ref().map(|(signer, domain)| sign(signer, domain, &copy, self.dkim));
+        (sender, [signed.unwrap_or_default().as_bytes(), &copy].concat())
+    }
+}
+
+fn outcome(error: &ListError) -> DeliveryOutcome {
+    let failure = |status| DeliveryFailure::local(status, error.to_string());
+    match (error.permanent_status(), error) {
+        (Some(status), _) => DeliveryOutcome::Failed(failure(status)),
+        (None, ListError::Store(_) | ListError::Directory(_)) => {
+            DeliveryOutcome::StoreUnavailable(failure("4.3.0"))
+        }
+        (None, _) => DeliveryOutcome::Deferred(failure("4.3.0")),
+    }
+}
+
+impl QueueContext {
+    /// Enables mailing lists and the public folders of groups.
+    pub fn with_mailing_lists(mut self, service: MailingLists) -> Self {
+        self.lists.service = Some(service);
+        self
+    }
+
+    /// Returns the result for a recipient that the mailing list service handles.
+    pub(super) async fn deliver_to_list(
+        &self,
+        (store, entry): (GroupId, &SpoolEntry),
+        recipient: &RelayRecipient,
+        message: &Message,
+    ) -> Option<DeliveryOutcome> {
+        let address = Some(&recipient.address).filter(|_| recipient.notify & FLAG_MAILBOX == 0)?;
+        let to = self.directory.list_address(address)?;
+        let Some(service) = &self.lists.service else {
+            let failure = DeliveryFailure::local("4.3.5", "mailing lists are not available");
+            return Some(DeliveryOutcome::Deferred(failure));
+        };
+        let trigger = Trigger { store, delivery: delivery(store, entry) };
+        Some(match service.process((address, &to), trigger, &entry.envelope, message).await {
+            Ok(note) => DeliveryOutcome::Delivered(Some(note)),
+            Err(error) => outcome(&error),
+        })
+    }
+
+    /// Waits for a share of the connections if the sender is the bounce address of a list. Any
+    /// client can claim that address, but only lowers the priority of its own mail.
+    pub(super) async fn acquire_list_share(
+        &self,
+        sender: &str,
+        domain: &str,
+    ) -> Option<[OwnedSemaphorePermit; 2]> {
+        self.directory.list_address(sender).filter(|to| to.function == ListFunction::Bounces)?;
+        let per_domain = self.directory.integer(key::QUEUE_MAX_CONNECTIONS_PER_DOMAIN);
+        let own = self.lists.acquire(Some(domain), per_domain).await?;
+        let total = self.directory.integer(key::QUEUE_MAX_CONNECTIONS);
+        Some([own, self.lists.acquire(None, total).await?])
+    }
+
+    /// Returns the post if the list distributed the stored `message`. A member's redirect of a post
+    /// has the internal field too, but another envelope sender.
+    pub(super) async fn list_post(
+        &self,
+        sender: &str,
+        message: &[u8],
+        dkim: RelayDkim,
+    ) -> Result<Option<Arc<ListPost>>, DeliveryOutcome> {
+        let to = self.directory.list_address(sender);
+        let Some((service, to)) = self.lists.service.clone().zip(to) else { return Ok(None) };
+        let header = Header::parse(message);
+        let id = header.all(LIST_FIELD).next().map(|field| header.text(&field));
+        if id.is_none_or(|id| id.trim() != to.group.0.to_string()) {
+            return Ok(None);
+        }
+        let list = service.list(to.group).map_err(|error| outcome(&error))?;
+        let keys = service.keys().await.map_err(|error| outcome(&error))?;
+        let signer = match sender.rsplit('@').next().and_then(|h| self.directory.domain_by_name(h))
+        {
+            Some(domain) => {
+                self.signer(domain.id, &domain.name).await.zip(Some(domain.name.clone()))
+            }
+            None => None,
+        };
+        Ok(Some(Arc::new(ListPost { service, list, keys, signer, dkim })))
+    }
+}

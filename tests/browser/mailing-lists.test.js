@@ -1,0 +1,52 @@
+// A mailing list in the admin console, and its public subscription page.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, finish, go, launch, need, open, shot, signOn } from "./browser.js";
+
+const BASE = need("POSTHOUSE_URL").replace(/\/$/, "");
+
+let browser, tab, page;
+before(async () => {
+  browser = await launch();
+  tab = await open(browser, BASE);
+  page = tab.page;
+  await signOn(page, `${BASE}/admin`, "admin", need("POSTHOUSE_PASSWORD"));
+  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+});
+after(async () => {
+  try { await finish(tab); } finally { await browser?.close(); }
+});
+
+/** @param {string} name */
+const button = (name) => page.getByRole("button", { name, exact: true });
+
+test("a list is created, gets members and offers a subscription page", async () => {
+  const dialog = page.getByRole("dialog");
+  await go(page, "Mailing lists");
+  await button("Add a mailing list").click();
+  await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("news");
+  await dialog.getByLabel("Subscription", { exact: true }).selectOption("open");
+  await shot(page, "mailing-list-options");
+  await button("Save").click();
+
+  await button("Members").click();
+  await dialog.getByLabel("Other addresses").fill("anna@example.test");
+  await button("Add these addresses").click();
+  await dialog.getByRole("cell", { name: "anna@example.test" }).waitFor();
+  const table = Buffer.from("kim@far.test;<b>Kim</b>;suspended\n");
+  await dialog.locator("input[type=file]").setInputFiles({ name: "members.csv", mimeType: "text/csv", buffer: table });
+  await dialog.getByRole("cell", { name: "<b>Kim</b>" }).waitFor();
+  await assertAccessible(page);
+  await shot(page, "mailing-list-members");
+  await button("Resume").click();
+  await dialog.getByText("Suspended after bounces").waitFor({ state: "detached" });
+
+  await page.goto(`${BASE}/list-link#news@example.test`);
+  await page.getByLabel("Your email address").fill("bob@example.test");
+  const [response] = await Promise.all([page.waitForResponse(/list-link\/request$/), button("Subscribe").click()]);
+  assert.equal(response.status(), 204);
+  await page.getByText("you will receive a message").waitFor();
+  await assertAccessible(page);
+  await shot(page, "mailing-list-subscription");
+});
