@@ -1,11 +1,12 @@
 //! An import source for mail on an IMAP server. It uses only EXAMINE and BODY.PEEK, so nothing
-//! changes on the server.
+//! changes on the server unless [`ImapSource::delete`] is called.
 //!
 //! `codec` parses responses. `login`, `folders` and `messages` build commands and interpret
 //! responses without I/O. `connection` owns the socket, and this module sequences the commands.
 
 mod codec;
 mod connection;
+mod delete;
 mod exchange;
 mod folders;
 mod login;

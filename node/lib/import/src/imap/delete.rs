@@ -1,0 +1,67 @@
+//! Deletes messages on the server. A migration never does this; mail collection does.
+
+use super::{
+    ImapSession, ImapSource,
+    codec::{ImapCommand, ImapResponse, StatusKind, StatusResponse},
+    folders,
+    messages::{self, ExamineResult},
+};
+use crate::{SourceError, SourceFolder, SourceItem};
+
+impl ImapSource {
+    /// Deletes and expunges at most a few hundred items of a folder.
+    pub async fn delete(
+        &mut self,
+        folder: &SourceFolder,
+        items: &[SourceItem],
+    ) -> Result<(), SourceError> {
+        if items.is_empty() {
+            return Ok(());
+        }
+        let mut session = self.session().await?;
+        let result = session.delete(folder, items).await;
+        self.restore_session(session, result)
+    }
+}
+
+impl ImapSession {
+    async fn delete(
+        &mut self,
+        folder: &SourceFolder,
+        items: &[SourceItem],
+    ) -> Result<(), SourceError> {
+        self.drain_prefetch().await?;
+        self.selected = None;
+        let mut selected = ExamineResult::default();
+        let command = ImapCommand::new("SELECT").string(&folders::key_to_bytes(&folder.key));
+        let handle = |response: ImapResponse| {
+            selected.handle(&response);
+            Ok(())
+        };
+        require_ok(self.connection.execute(command, handle).await?)?;
+        // Under another UIDVALIDITY, the same UIDs would name other messages.
+        let Some(uids) = messages::uids(items, selected.validity) else {
+            let reason = "the server renumbered the messages in the folder (UIDVALIDITY changed)";
+            return Err(SourceError::FolderUnreadable(reason.into()));
+        };
+        let set = uids.iter().map(u32::to_string).collect::<Vec<_>>().join(",");
+        let expunge = match self.connection.has_capability("UIDPLUS") {
+            true => format!("UID EXPUNGE {set}"),
+            false => "EXPUNGE".to_owned(),
+        };
+        for command in [format!("UID STORE {set} +FLAGS.SILENT (\\Deleted)"), expunge] {
+            require_ok(self.connection.execute(ImapCommand::new(&command), |_| Ok(())).await?)?;
+        }
+        Ok(())
+    }
+}
+
+fn require_ok(status: StatusResponse) -> Result<(), SourceError> {
+    match status.kind {
+        StatusKind::Ok => Ok(()),
+        _ => Err(SourceError::FolderUnreadable(format!(
+            "the server failed to delete messages: {}",
+            status.text
+        ))),
+    }
+}
