@@ -4,6 +4,7 @@
 //! A [`MailboxView`] is one mailbox as one user sees it, and makes the decisions about single
 //! folders. [`FolderRights`] holds its decisions for all folders, for protocols that address
 //! messages by id. [`activity_log`] defines what is recorded about the members of a shared mailbox.
+//! [`news`] presents public mail folders as newsgroups.
 //!
 //! The following rules differ between IMAP and JMAP, so each protocol applies its own:
 //!
@@ -19,6 +20,7 @@ pub mod activity_log;
 mod error;
 mod folder_name;
 mod folder_rights;
+pub mod news;
 #[cfg(test)]
 mod tests;
 mod view;

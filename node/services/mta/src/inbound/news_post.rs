@@ -1,0 +1,133 @@
+//! Articles that users post over NNTP. They undergo the checks of a submission, and are stored
+//! directly in the folders of their newsgroups.
+
+use std::net::IpAddr;
+
+use posthouse_directory::{AccountId, DeliveryTarget};
+use posthouse_filter::rules::sending_lock::is_locked;
+use posthouse_smtp_proto::{Address, MailFrom, MailParameters, Rejection, Reply};
+use posthouse_store::{
+    DeliveryFolder, DeliveryId, Flags, Folder, FolderDelivery, LocalRecipient, MailboxId, Message,
+    Refusal, Request, Response,
+};
+
+use super::{
+    Mta, commit::envelope, mail::InboundMail, provenance::provenance, recipient::store_error_reply,
+};
+use crate::{
+    message::{complete_submission, log_id},
+    transaction::{AuthenticatedUser, Peer, Recipient, Transaction},
+};
+
+/// A newsgroup to which the caller has verified that the user may post.
+pub struct PostTarget<'a> {
+    pub name: &'a str,
+    pub mailbox: MailboxId,
+    pub folder: &'a Folder,
+}
+
+impl PostTarget<'_> {
+    /// Returns the address that stands for the group in message tracking and in the archive.
+    fn address(&self) -> String {
+        format!("{}@nntp.invalid", self.name)
+    }
+
+    fn recipient(&self) -> Result<Recipient, Reply> {
+        let address = Address::parse(&self.address()).ok_or(Reply::BadRecipient)?.address;
+        let targets = vec![DeliveryTarget::Mailbox(AccountId(self.mailbox.0))];
+        Ok(Recipient { address, original: None, notify: 0, targets })
+    }
+
+    fn delivery(&self) -> FolderDelivery {
+        FolderDelivery {
+            recipient: LocalRecipient { mailbox: self.mailbox, address: self.address() },
+            destination: DeliveryFolder::Folder(self.folder.id),
+            flags: Flags::default(),
+        }
+    }
+}
+
+impl Mta {
+    /// Checks an article and stores it in all `groups`, which must be in one store. It returns when
+    /// a quorum has the article on disk.
+    pub async fn post_article(
+        &self,
+        address: IpAddr,
+        user: &AuthenticatedUser,
+        groups: &[PostTarget<'_>],
+        message: Vec<u8>,
+    ) -> Result<(), Rejection> {
+        let peer = Peer { address, local: None, helo: String::new(), extended: true, tls: None };
+        let own = self.directory.addresses_of(user.account);
+        let path = own.first().and_then(|address| Address::parse(address));
+        let mail = MailFrom { path, parameters: MailParameters::default() };
+        let recipients = groups.iter().map(PostTarget::recipient).collect::<Result<_, _>>()?;
+        let delivery = delivery_id(user.account, groups, &message);
+        let transaction = Transaction { mail, recipients, message };
+        let mut mail = InboundMail::new(&peer, Some(user), transaction, None);
+        mail.delivery = delivery;
+        let result = self.run_post_steps(&mut mail, user, groups).await;
+        let posted = Rejection::new(Reply::Accepted, "posted over NNTP");
+        self.log_transaction(&mail, result.as_ref().err().unwrap_or(&posted));
+        result
+    }
+
+    async fn run_post_steps(
+        &self,
+        mail: &mut InboundMail<'_>,
+        user: &AuthenticatedUser,
+        groups: &[PostTarget<'_>],
+    ) -> Result<(), Rejection> {
+        if is_locked(&self.directory, user.account) {
+            return Err(Reply::SendingLocked.into());
+        }
+        self.filter(mail).await?;
+        let message = self.complete_article(mail, user)?;
+        let request = Request::DeliverTo {
+            delivery: mail.delivery,
+            envelope: envelope(&mail.transaction, &message),
+            local: groups.iter().map(PostTarget::delivery).collect(),
+            relay: Vec::new(),
+            message: Message(message.into()),
+        };
+        let origin = || provenance(Some(mail.peer), Some(user), &mail.transaction);
+        match self.stores.with_provenance(origin).request(request).await {
+            Ok(Response::Accepted { .. }) => Ok(()),
+            Ok(Response::Refused(Refusal::OverQuota(_))) => Err(Reply::MailboxFull.into()),
+            Ok(_) => Err(Reply::StoreUnavailable.into()),
+            Err(error) => Err(store_error_reply(&error).into()),
+        }
+    }
+
+    /// Adds the missing header fields, and checks that the user may use the author's address.
+    fn complete_article(
+        &self,
+        mail: &InboundMail<'_>,
+        user: &AuthenticatedUser,
+    ) -> Result<Vec<u8>, Rejection> {
+        let (transaction, now) = (&mail.transaction, self.env.clock.now());
+        let (sender, id) = (transaction.sender().map(ToString::to_string), log_id(mail.delivery));
+        let done =
+            complete_submission(&transaction.message, sender.as_deref(), &self.host, &id, now)?;
+        if let Some(other) = done.originators.iter().find(|a| !self.may_send_from(user.account, a))
+        {
+            let detail = self.explain_unowned_address(user.account, other);
+            return Err(Rejection::new(Reply::FromNotOwned, detail));
+        }
+        self.ensure_sender_field(user.account, &done.originators, done.message)
+    }
+}
+
+/// Derives an id under which the store deduplicates a post that is repeated while the first attempt
+/// is still in progress. The id changes with the folders' UIDNEXT, so that an article can be posted
+/// again after it has been deleted.
+fn delivery_id(user: AccountId, groups: &[PostTarget<'_>], message: &[u8]) -> DeliveryId {
+    let mut hasher = blake3::Hasher::new_derive_key("Posthouse NNTP post");
+    hasher.update(user.0.as_bytes());
+    for group in groups {
+        hasher.update(&group.folder.uid_next.to_be_bytes());
+    }
+    let mut id = [0; 16];
+    hasher.update(message).finalize_xof().fill(&mut id);
+    DeliveryId(u128::from_be_bytes(id))
+}
