@@ -1,0 +1,288 @@
+//! The table of built-in texts.
+
+macro_rules! texts {
+    ($($name:ident $key:literal: $english:literal, $german:literal;)*) => {
+        /// A text of the server's own messages.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Text {
+            $($name,)*
+        }
+
+        impl Text {
+            pub const ALL: &[Self] = &[$(Self::$name),*];
+
+            /// The key in translation files. It must never change.
+            pub const fn key(self) -> &'static str {
+                match self { $(Self::$name => $key,)* }
+            }
+
+            pub const fn english(self) -> &'static str {
+                match self { $(Self::$name => $english,)* }
+            }
+
+            const fn german(self) -> &'static str {
+                match self { $(Self::$name => $german,)* }
+            }
+        }
+    };
+}
+
+impl Text {
+    pub(super) fn built_in(self, language: &str) -> Option<&'static str> {
+        match language {
+            "en" => Some(self.english()),
+            "de" => Some(self.german()),
+            _ => None,
+        }
+    }
+}
+
+// Each row has the name, the key, the English text and the German text.
+texts! {
+    DsnGreeting "dsn.greeting": "This is the mail server {host}.", "Hier ist der Mailserver {host}.";
+    DsnFailedSubject "dsn.failed.subject":
+        "Undeliverable: mail delivery report", "Unzustellbar: Zustellbericht";
+    DsnFailed "dsn.failed.text":
+        "Your message could not be delivered to:",
+        "Ihre Nachricht konnte an diese Empfänger nicht zugestellt werden:";
+    DsnDelayedSubject "dsn.delayed.subject":
+        "Delayed: mail delivery report", "Verzögert: Zustellbericht";
+    DsnDelayed "dsn.delayed.text":
+        "Delivery is delayed. You do not need to resend your message. The server will keep trying \
+         to deliver it to:",
+        "Die Zustellung verzögert sich. Sie müssen Ihre Nachricht nicht erneut senden. Der Server \
+         versucht weiterhin, sie an diese Empfänger zuzustellen:";
+    DsnRetryUntil "dsn.delayed.until":
+        "Delivery will be retried until {date}.", "Die Zustellung wird bis {date} weiter versucht.";
+    DsnRelayedSubject "dsn.relayed.subject":
+        "Relayed: mail delivery report", "Übergeben: Zustellbericht";
+    DsnRelayed "dsn.relayed.text":
+        "Your message was relayed to a server that does not send delivery notifications. The \
+         recipients are:",
+        "Ihre Nachricht wurde an einen Server übergeben, der keine Zustellbestätigungen sendet. \
+         Die Empfänger sind:";
+    DsnDeliveredSubject "dsn.delivered.subject":
+        "Delivered: mail delivery report", "Zugestellt: Zustellbericht";
+    DsnDelivered "dsn.delivered.text":
+        "Your message was delivered to:", "Ihre Nachricht wurde an diese Empfänger zugestellt:";
+
+    QuotaSubject "quota.subject": "Your mailbox is almost full", "Ihr Postfach ist fast voll";
+    Quota "quota.text":
+        "Your mailbox is {percent}% full ({usage}). When it is full, you cannot receive mail.\n\n\
+         Delete messages that you no longer need and empty the Trash and Junk folders, or ask your \
+         administrator for a larger quota.",
+        "Ihr Postfach ist zu {percent} % belegt ({usage}). Wenn es voll ist, können Sie keine \
+         E-Mails mehr empfangen.\n\n\
+         Löschen Sie Nachrichten, die Sie nicht mehr benötigen, und leeren Sie den Papierkorb und \
+         den Spam-Ordner, oder bitten Sie Ihren Administrator um ein größeres Kontingent.";
+    QuotaSize "quota.size": "{used} of {limit} MiB", "{used} von {limit} MiB";
+    QuotaItems "quota.items": "{used} of {limit} items", "{used} von {limit} Elementen";
+
+    NotPermittedSubject "scheduled.not_permitted.subject":
+        "A scheduled message was not sent", "Eine geplante Nachricht wurde nicht gesendet";
+    NotPermitted "scheduled.not_permitted.text":
+        "Your scheduled message was not sent to any recipient. At the scheduled time your account \
+         was disabled or locked for sending, or you were no longer allowed to use the sender \
+         address.\n\n\
+         The message is still in your Sent folder. Contact your administrator, then send it again.",
+        "Ihre geplante Nachricht wurde an keinen Empfänger gesendet. Zum geplanten Zeitpunkt war \
+         Ihr Konto deaktiviert oder für den Versand gesperrt, oder Sie durften die \
+         Absenderadresse nicht mehr verwenden.\n\n\
+         Die Nachricht liegt weiterhin im Ordner „Gesendet“. Wenden Sie sich an Ihren \
+         Administrator und senden Sie die Nachricht danach erneut.";
+    NotRestoredSubject "scheduled.not_restored.subject":
+        "A scheduled message may not have been sent",
+        "Eine geplante Nachricht wurde möglicherweise nicht gesendet";
+    NotRestored "scheduled.not_restored.text":
+        "The server was restored from a backup that was made before your scheduled message was \
+         due. The server cannot tell whether the message was sent, and does not send it again.\n\n\
+         The message is still in your Sent folder. Send it again if the recipients have not \
+         received it.",
+        "Der Server wurde aus einer Sicherung wiederhergestellt, die vor dem Sendezeitpunkt Ihrer \
+         geplanten Nachricht erstellt wurde. Der Server kann nicht feststellen, ob die Nachricht \
+         gesendet wurde, und sendet sie nicht erneut.\n\n\
+         Die Nachricht liegt weiterhin im Ordner „Gesendet“. Senden Sie sie erneut, falls die \
+         Empfänger sie nicht erhalten haben.";
+    LabelSubject "label.subject": "Subject", "Betreff";
+    LabelScheduledFor "label.scheduled_for": "Scheduled for", "Geplant für";
+    LabelSender "label.sender": "Sender", "Absender";
+    LabelRecipient "label.recipient": "Recipient", "Empfänger";
+
+    RulesSubject "rules.subject":
+        "Your mail rules could not be applied", "Ihre Regeln konnten nicht angewendet werden";
+    RulesFailed "rules.failed":
+        "Your mail rules failed with the following error, so incoming messages stay in your Inbox:",
+        "Ihre Regeln sind mit dem folgenden Fehler fehlgeschlagen. Eingehende Nachrichten bleiben \
+         daher im Posteingang:";
+    RuleActionsFailed "rules.actions_failed":
+        "Some actions of your mail rules could not be carried out. A message that cannot be filed \
+         or forwarded stays in your mailbox. The errors were:",
+        "Einige Aktionen Ihrer Regeln konnten nicht ausgeführt werden. Eine Nachricht, die nicht \
+         abgelegt oder weitergeleitet werden kann, bleibt in Ihrem Postfach. Die Fehler waren:";
+    RulesAdvice "rules.advice":
+        "Open your rules in the webmail settings, or in the client that you use to edit them, \
+         correct them and save them again.",
+        "Öffnen Sie Ihre Regeln in den Webmail-Einstellungen oder in dem Programm, mit dem Sie sie \
+         bearbeiten, korrigieren Sie sie und speichern Sie sie erneut.";
+
+    DigestSubjectOne "digest.subject.one":
+        "1 new message in the quarantine", "1 neue Nachricht in der Quarantäne";
+    DigestSubject "digest.subject.other":
+        "{count} new messages in the quarantine", "{count} neue Nachrichten in der Quarantäne";
+    DigestIntro "digest.intro":
+        "The following mail was held in the quarantine and not delivered to you.\n\
+         If you do not want it, you do not need to do anything.",
+        "Die folgenden E-Mails wurden in der Quarantäne zurückgehalten und Ihnen nicht \
+         zugestellt.\nWenn Sie sie nicht erhalten möchten, müssen Sie nichts tun.";
+    DigestMessage "digest.message":
+        "From: {sender}\nSubject: {subject}\nReceived: {received}\nReason: {reason}\n\
+         Kept until: {expires}",
+        "Von: {sender}\nBetreff: {subject}\nEmpfangen: {received}\nGrund: {reason}\n\
+         Aufbewahrt bis: {expires}";
+    DigestRelease "digest.release": "Preview or release: {url}", "Ansehen oder freigeben: {url}";
+    DigestAskAdministrator "digest.ask_administrator":
+        "If you need this message, ask your administrator to release it.",
+        "Wenn Sie diese Nachricht benötigen, bitten Sie Ihren Administrator, sie freizugeben.";
+    DigestTruncated "digest.truncated":
+        "Only the newest {count} messages are listed.",
+        "Nur die neuesten {count} Nachrichten sind aufgeführt.";
+    DigestAll "digest.all": "All held mail: {url}", "Alle zurückgehaltenen E-Mails: {url}";
+
+    PeriodHour "limit.period.hour": "an hour", "einer Stunde";
+    PeriodDay "limit.period.day": "a day", "eines Tages";
+    LimitReachedSubject "limit.reached.subject":
+        "{name} has reached the external recipient limit",
+        "{name} hat das Limit für externe Empfänger erreicht";
+    LimitReached "limit.reached.text":
+        "{name} has sent mail to {count} external recipients within {period} and cannot send to \
+         more until that period ends.\n\n\
+         If this is not intended bulk mail, such as a newsletter, the password may be compromised. \
+         Set a new password and end the account's sessions.\n\
+         If the mail is legitimate, an administrator can raise smtp.external_recipients_hourly or \
+         smtp.external_recipients_daily.",
+        "{name} hat innerhalb {period} E-Mails an {count} externe Empfänger gesendet und kann bis \
+         zum Ende dieses Zeitraums an keine weiteren senden.\n\n\
+         Wenn dies kein beabsichtigter Massenversand wie etwa ein Newsletter ist, ist das Passwort \
+         möglicherweise kompromittiert. Legen Sie ein neues Passwort fest und beenden Sie die \
+         Sitzungen des Kontos.\n\
+         Wenn der Versand berechtigt ist, kann ein Administrator smtp.external_recipients_hourly \
+         oder smtp.external_recipients_daily erhöhen.";
+    ForwardLimitSubject "limit.forwarding.subject":
+        "Mail rules of {name} have reached the external forwarding limit",
+        "Die Regeln von {name} haben das Limit für externe Weiterleitungen erreicht";
+    ForwardLimit "limit.forwarding.text":
+        "The mail rules of {name} have forwarded {count} messages to external recipients within \
+         {period}. Until that period ends, further messages stay in the mailbox and are not \
+         forwarded.\n\n\
+         If the mail is legitimate, an administrator can raise smtp.external_recipients_hourly or \
+         smtp.external_recipients_daily.",
+        "Die Regeln von {name} haben innerhalb {period} {count} Nachrichten an externe Empfänger \
+         weitergeleitet. Bis zum Ende dieses Zeitraums bleiben weitere Nachrichten im Postfach und \
+         werden nicht weitergeleitet.\n\n\
+         Wenn der Versand berechtigt ist, kann ein Administrator smtp.external_recipients_hourly \
+         oder smtp.external_recipients_daily erhöhen.";
+    LockedSubject "limit.locked.subject":
+        "{name} is locked for sending to external recipients",
+        "{name} ist für den Versand an externe Empfänger gesperrt";
+    Locked "limit.locked.text":
+        "{name} tried to send mail to {count} external recipients within {period}. The account is \
+         now locked for sending to external recipients. It can still receive mail and send to \
+         internal recipients.\n\n\
+         The password is probably compromised. An administrator should set a new password, end the \
+         account's sessions, check the queue and the account's mail rules, and then unlock the \
+         account: posthouse user unlock {name}",
+        "{name} hat versucht, innerhalb {period} E-Mails an {count} externe Empfänger zu senden. \
+         Das Konto ist jetzt für den Versand an externe Empfänger gesperrt. Es kann weiterhin \
+         E-Mails empfangen und an interne Empfänger senden.\n\n\
+         Das Passwort ist wahrscheinlich kompromittiert. Ein Administrator sollte ein neues \
+         Passwort festlegen, die Sitzungen des Kontos beenden, die Warteschlange und die Regeln \
+         des Kontos prüfen und das Konto dann entsperren: posthouse user unlock {name}";
+
+    ListHelpSubject "list.help.subject": "Help for {list}", "Hilfe zu {list}";
+    ListHelp "list.help.text":
+        "To post to the mailing list, write to {list}.\n\
+         To subscribe, send any message to {subscribe}.\n\
+         To unsubscribe, send any message to {unsubscribe}.\n\
+         To reach the moderators, write to {owner}.",
+        "Beiträge für die Mailingliste senden Sie an {list}.\n\
+         Zum Anmelden senden Sie eine beliebige Nachricht an {subscribe}.\n\
+         Zum Abmelden senden Sie eine beliebige Nachricht an {unsubscribe}.\n\
+         Die Moderatoren erreichen Sie unter {owner}.";
+    ListConfirmSubject "list.confirm.subject":
+        "Confirm your request for {list}", "Bestätigen Sie Ihre Anfrage für {list}";
+    ListConfirmSubscribe "list.confirm.subscribe":
+        "Someone has asked to subscribe {address} to the mailing list {list}.\n\n\
+         To confirm, reply to this message or open this link within three days:\n{url}\n\n\
+         If you did not make this request, ignore this message.",
+        "Jemand möchte {address} bei der Mailingliste {list} anmelden.\n\n\
+         Zur Bestätigung antworten Sie innerhalb von drei Tagen auf diese Nachricht oder öffnen \
+         diesen Link:\n{url}\n\n\
+         Wenn die Anfrage nicht von Ihnen stammt, ignorieren Sie diese Nachricht.";
+    ListConfirmUnsubscribe "list.confirm.unsubscribe":
+        "Someone has asked to unsubscribe {address} from the mailing list {list}.\n\n\
+         To confirm, reply to this message or open this link within three days:\n{url}\n\n\
+         If you did not make this request, ignore this message.",
+        "Jemand möchte {address} von der Mailingliste {list} abmelden.\n\n\
+         Zur Bestätigung antworten Sie innerhalb von drei Tagen auf diese Nachricht oder öffnen \
+         diesen Link:\n{url}\n\n\
+         Wenn die Anfrage nicht von Ihnen stammt, ignorieren Sie diese Nachricht.";
+    ListWelcomeSubject "list.welcome.subject": "Welcome to {list}", "Willkommen bei {list}";
+    ListWelcome "list.welcome.text":
+        "You are now subscribed to the mailing list {list}.\n\
+         To unsubscribe, send any message to {unsubscribe}.\n\n{welcome}",
+        "Sie sind jetzt bei der Mailingliste {list} angemeldet.\n\
+         Zum Abmelden senden Sie eine beliebige Nachricht an {unsubscribe}.\n\n{welcome}";
+    ListRequestSubject "list.request.subject":
+        "Your message to {list}", "Ihre Nachricht an {list}";
+    ListJoinPending "list.request.subscription_pending":
+        "Your subscription to {list} awaits the approval of a moderator.",
+        "Ihre Anmeldung bei {list} wartet auf die Freigabe durch einen Moderator.";
+    ListJoinRejected "list.request.subscription_rejected":
+        "A moderator has rejected your subscription to {list}.",
+        "Ein Moderator hat Ihre Anmeldung bei {list} abgelehnt.";
+    ListPostPending "list.request.post_pending":
+        "Your post to {list} awaits the approval of a moderator.\n\nSubject: {subject}",
+        "Ihr Beitrag für {list} wartet auf die Freigabe durch einen Moderator.\n\n\
+         Betreff: {subject}";
+    ListPostRejected "list.request.post_rejected":
+        "A moderator has rejected your post to {list}.\n\nSubject: {subject}",
+        "Ein Moderator hat Ihren Beitrag für {list} abgelehnt.\n\nBetreff: {subject}";
+    ListApprovalSubject "list.approval.subject":
+        "Approval required for {list}", "Freigabe für {list} erforderlich";
+    ListAdmit "list.approval.subscription":
+        "{address} wants to subscribe to {list}.\n\n\
+         Any reply to this message approves the subscription.\n\
+         To reject it, send any message to {reject}\nYou can also decide here: {url}",
+        "{address} möchte sich bei {list} anmelden.\n\n\
+         Jede Antwort auf diese Nachricht gibt die Anmeldung frei.\n\
+         Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
+         Sie können auch hier entscheiden: {url}";
+    ListModerate "list.approval.post":
+        "A post to {list} awaits your decision.\n\n\
+         Any reply to this message approves the post.\n\
+         To reject it, send any message to {reject}\nYou can also read it and decide here: {url}\n\n\
+         From: {address}\nSubject: {subject}\n\n{text}",
+        "Ein Beitrag für {list} wartet auf Ihre Entscheidung.\n\n\
+         Jede Antwort auf diese Nachricht gibt den Beitrag frei.\n\
+         Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
+         Sie können ihn auch hier lesen und entscheiden: {url}\n\n\
+         Von: {address}\nBetreff: {subject}\n\n{text}";
+    ListUnverified "list.approval.unverified":
+        "{address} (not authenticated, may be forged)",
+        "{address} (nicht authentifiziert, möglicherweise gefälscht)";
+    ListMemberSubject "list.member.subject":
+        "Member report for {list}", "Mitgliederbericht für {list}";
+    ListJoined "list.member.subscribed":
+        "{address} has subscribed to {list}.", "{address} hat sich bei {list} angemeldet.";
+    ListLeft "list.member.unsubscribed":
+        "{address} has unsubscribed from {list}.", "{address} hat sich von {list} abgemeldet.";
+    ListBounced "list.member.bounced":
+        "A post to {list} could not be delivered to {address} (status {status}).",
+        "Ein Beitrag für {list} konnte nicht an {address} zugestellt werden (Status {status}).";
+    ListSuspended "list.member.suspended":
+        "{address} no longer receives posts to {list}, because mail to this address has bounced on \
+         three days (last status {status}). An administrator can resume the subscription.",
+        "{address} erhält keine Beiträge für {list} mehr, weil E-Mails an diese Adresse an drei \
+         Tagen unzustellbar waren (letzter Status {status}). Ein Administrator kann die Anmeldung \
+         wieder aktivieren.";
+}
