@@ -68,6 +68,12 @@ replies! {
     AccountDisabled = 421, "4.7.0", "the account is no longer enabled";
     /// The session's credentials or rights were revoked, and the server closes the connection.
     AuthRevoked = 421, "4.7.0", "account password or permissions changed, authenticate again";
+    /// The client has reached the hourly limit on messages.
+    ClientRateExceeded = 450, "4.7.1", "too many messages from your IP address, try again later";
+    /// The reverse DNS lookup of the client failed temporarily.
+    ReverseDnsUnavailable = 450, "4.7.25", "reverse DNS lookup of your IP address failed, try again later";
+    /// The DNS lookup of the sender's domain failed temporarily.
+    SenderDomainUnavailable = 450, "4.1.8", "DNS lookup of the sender domain failed, try again later";
     /// The virus scanner is unavailable or too slow.
     ScannerUnavailable = 451, "4.7.1", "virus scanner unavailable, try again later";
     /// Content filtering timed out.
@@ -120,6 +126,8 @@ replies! {
     UnknownMechanism = 504, "5.5.4", "authentication mechanism not supported, or not available without TLS";
     /// A command contains a bare CR or LF.
     BareLineEnding = 521, "5.5.2", "bare CR or LF received: lines must end with CRLF";
+    /// The client sent data before the greeting, and the server closes the connection.
+    EarlyTalker = 521, "5.5.1", "protocol error: data sent before the greeting";
     /// The command requires authentication.
     AuthRequired = 530, "5.7.0", "authentication required";
     /// The command requires TLS.
@@ -135,6 +143,18 @@ replies! {
     RecipientHasLeft = 550, "5.1.6", "recipient has left the organisation and no longer accepts mail";
     /// The message failed DMARC, and the policy of the From domain is to reject it.
     DmarcRejected = 550, "5.7.1", "message rejected by the DMARC policy of the sender domain";
+    /// The message failed SPF, and the administrator has chosen to reject such mail (RFC 7372).
+    SpfRejected = 550, "5.7.23", "the SPF record of the sender domain does not authorise your server";
+    /// The client's IP address has no PTR record (RFC 7372).
+    NoReverseDns = 550, "5.7.25", "your IP address has no reverse DNS (PTR) record";
+    /// No name in the client's PTR records resolves to its IP address.
+    ReverseDnsMismatch = 550, "5.7.25", "the reverse DNS name of your IP address does not resolve to that address";
+    /// The sender's domain has neither MX nor address records.
+    UnknownSenderDomain = 550, "5.1.8", "the sender domain has no MX or address record";
+    /// The sender's domain has a null MX record (RFC 7505 §4.2).
+    SenderHasNullMx = 550, "5.7.27", "the sender domain has a null MX record";
+    /// An external client used an envelope sender in a local domain.
+    LocalSenderNeedsAuth = 550, "5.7.1", "senders in this domain must authenticate on the submission port";
     /// The spam score reached the rejection threshold.
     SpamRejected = 550, "5.7.1", "message rejected as spam; if this is a mistake, contact the postmaster of the recipient domain";
     /// A block list or an administrator's rule rejected the message.
@@ -160,6 +180,14 @@ replies! {
     /// The recipient accepts mail only from its own domain or from authenticated users. External
     /// senders get no further detail.
     ExternalSenderDenied = 550, "5.7.1", "this address does not accept mail from external senders";
+    /// The posting rules of a mailing list deny the post.
+    ListPostDenied = 550, "5.7.2", "you are not allowed to post to this mailing list";
+    /// The mailing list requires a subject.
+    ListNeedsSubject = 550, "5.6.0", "posts to this mailing list must have a subject";
+    /// Only an administrator can add members to the mailing list.
+    ListClosed = 550, "5.7.2", "this mailing list does not accept subscription requests";
+    /// The daily limit on posts that await moderation is reached.
+    ListModerationLimit = 451, "4.7.1", "too many posts to this mailing list await moderation, try again later";
     /// The mailbox is over quota.
     MailboxFull = 552, "5.2.2", "mailbox full";
     /// The message exceeds the server's size limit.

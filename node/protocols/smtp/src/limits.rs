@@ -27,11 +27,6 @@ pub const LIMITS: &[Limit] = &[
     limit("failed authentication attempts per connection", session::MAX_AUTH_FAILURES as u64, ""),
     limit("commands without a message per connection", session::MAX_COMMANDS as u64, ""),
     limit(
-        "unknown recipients per external IP address per hour",
-        posthouse_mta::MAX_UNKNOWN_RECIPIENTS as u64,
-        "",
-    ),
-    limit(
         "memory for incoming messages, all connections",
         server::MAX_BUFFERED_BYTES as u64,
         "bytes",
@@ -54,8 +49,6 @@ pub const LIMITS: &[Limit] = &[
     ),
     limit("TLS handshake timeout", server::Timeouts::DEFAULT.handshake.as_secs(), "seconds"),
     limit("write timeout", server::Timeouts::DEFAULT.write.as_secs(), "seconds"),
-    limit("outbound connections", queue::MAX_CONNECTIONS as u64, ""),
-    limit("outbound connections per domain", queue::MAX_CONNECTIONS_PER_DOMAIN as u64, ""),
     limit("recipients per outbound transaction", queue::MAX_RECIPIENTS as u64, ""),
     limit("IP addresses tried per domain and delivery attempt", queue::MAX_ADDRESSES as u64, ""),
     limit("hosts that may defer per domain and delivery attempt", queue::MAX_SESSIONS as u64, ""),

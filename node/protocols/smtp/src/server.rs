@@ -3,6 +3,7 @@
 
 mod auth;
 mod connection;
+mod greeting_delay;
 mod memory_budget;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
@@ -95,7 +96,7 @@ pub async fn serve(
                     connection::run(stream, mode, context, permit, registered).await;
                 }
                 Err(refused) => {
-                    context.mta.track_refused_connection(address);
+                    context.mta.track_refused_connection(address, Reply::TooManyConnections);
                     context.reject_connection(stream, mode, &limiter, refused).await;
                 }
             }

@@ -63,6 +63,8 @@ pub const MAX_SASL_LINE: usize = 64 * 1024 / 3 * 4 + 8;
 pub struct SessionConfig {
     /// This host's name.
     pub host: String,
+    /// The greeting names the product.
+    pub names_product: bool,
     pub mode: ListenerMode,
     /// STARTTLS can be offered.
     pub tls_available: bool,
@@ -198,7 +200,8 @@ pub struct Session {
 impl Session {
     /// Creates a session with the greeting in its output.
     pub fn new(settings: SessionConfig) -> Self {
-        let output = format!("220 {} ESMTP Posthouse\r\n", settings.host).into_bytes();
+        let product = if settings.names_product { " Posthouse" } else { "" };
+        let output = format!("220 {} ESMTP{product}\r\n", settings.host).into_bytes();
         Self {
             settings,
             buffer: Vec::new(),
@@ -275,6 +278,14 @@ impl Session {
     /// Returns the authenticated user.
     pub fn user(&self) -> Option<&AuthenticatedUser> {
         self.user.as_ref()
+    }
+
+    /// Returns the transaction whose next recipient is being resolved.
+    pub fn resolving_transaction(&self) -> Option<&Transaction> {
+        match &self.state {
+            SessionState::Resolving(transaction) => Some(transaction),
+            _ => None,
+        }
     }
 
     /// Returns the client's HELO name.

@@ -123,8 +123,18 @@ kinds! {
         Critical, Local, FIVE_MINUTES, &[];
     QUEUE_DELAYED: "queue_delayed", "Mail is delayed in the queue", "/queue",
         Warning, Shared, QUARTER_HOUR, LOST_NODE;
+    QUEUE_HELD: "queue_held", "Outbound mail is on hold", "/queue",
+        Warning, Shared, HOUR, &[];
+    COLLECTION_FAILED: "collection_failed", "Mail collection failed", "/collection",
+        Critical, Shared, QUARTER_HOUR, LOST_NODE;
+    COLLECTION_SKIPPED: "collection_skipped", "Messages cannot be collected", "/collection",
+        Warning, Shared, QUARTER_HOUR, LOST_NODE;
     FILTER_FAILED: "filter_failed", "Spam or virus filter failure", "/filter",
         Critical, Local, QUARTER_HOUR, &[];
+    ANTIVIRUS_FAILED: "antivirus_failed", "Built-in virus scanner is not running", "/antivirus",
+        Critical, Local, FIVE_MINUTES, &[];
+    VIRUS_SIGNATURES: "virus_signatures", "Virus signatures missing or outdated", "/antivirus",
+        Warning, Local, HOUR, &[];
     DNS_RECORDS: "dns_records", "DNS records missing or wrong", "/records",
         Warning, Shared, DAY, &[];
     CERTIFICATE_EXPIRY: "certificate_expiry", "Mail server certificate expiry", "/certificate",

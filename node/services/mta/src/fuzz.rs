@@ -4,9 +4,14 @@
 use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector, TLSA};
 use posthouse_directory::{LocalTime, TimeSchedule};
 
+pub use crate::disclaimer::fuzz::{MESSAGES, disclaimer};
 use crate::{
-    inbound::filter::received,
+    inbound::{
+        filter::received,
+        mailing_lists::{bounces, tokens::Keys, without_fields},
+    },
     message::srs,
+    notices::parse_translation,
     queue::{dane, mta_sts},
 };
 
@@ -16,18 +21,24 @@ pub const TEXTS: &[&[u8]] = &[
     b"from [192.0.2.9] (helo=[10.0.0.1]) (x [IPv6:2001:db8::1])\r\n\tby relay.test",
     b"SRS0=abcdefgh=aa=news.test=anna",
     b"anna=x@news.test",
+    b"Content-Type: multipart/report; boundary=b\r\nList-Id: <a.x>\r\n\r\n--b\r\n\
+      Content-Type: message/delivery-status\r\n\r\nReporting-MTA: dns; x\r\n\r\n\
+      Final-Recipient: rfc822; a@x.test\r\nAction: failed\r\nStatus: 5.1.1\r\n--b--\r\n",
+    br#"{"quota.size": "{used} sur {limit} Mio", "dsn.greeting": "Ici {host}.\r\n"}"#,
     b"Mon-Fri 08:00-18:00, Sat, Fri 18:00 - Mon 08:00, 2026-12-24 12:00 - 2027-01-02 08:00",
     b"Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\nContent-Type: text/calendar; charset=latin1\r\n\
       Content-Transfer-Encoding: quoted-printable\r\n\r\nBEGIN:VCALENDAR=0D=0A=FC\r\n--b--\r\n",
 ];
 
-/// Parses arbitrary input as an MTA-STS policy, a Received field, an SRS address, a time schedule
-/// and a message with an invitation.
+/// Parses arbitrary input as an MTA-STS policy, a Received field, an SRS address, a time schedule,
+/// a translation file and a message with an invitation.
 pub fn text(data: &[u8]) {
     if let Some(calendar) = posthouse_groupware::calendar_text(data) {
         assert!(calendar.chars().count() <= data.len());
     }
     let text = &*String::from_utf8_lossy(data);
+    translation(text);
+    mailing_list(data, text);
     if let Some(policy) = mta_sts::StsPolicy::parse("1", text) {
         assert!(policy.max_age <= mta_sts::MAX_AGE && (!policy.enforce || !policy.mx.is_empty()));
         let is_named =
@@ -52,6 +63,31 @@ pub fn text(data: &[u8]) {
                 .map_or(times.contains(at), |same| same.contains(at)),
             times.contains(at)
         );
+    }
+}
+
+/// Parses arbitrary input as a bounce, a post and an unsubscribe token.
+fn mailing_list(data: &[u8], text: &str) {
+    for failure in bounces::parse_failures(data) {
+        assert!(!failure.status.starts_with("5.7.") && !failure.recipient.contains('\n'));
+    }
+    let header = posthouse_mime::Header::parse(data);
+    let body = data.get(header.bytes().len()..).unwrap_or_default();
+    assert!(without_fields(data, |field| field.is("List-Id")).ends_with(body));
+    let (keys, list) = (Keys([7; 32]), posthouse_directory::AccountId::default());
+    assert_eq!(keys.verify_unsubscribe(text), None);
+    if text.len() <= 254 {
+        let token = keys.unsubscribe_token(list, text);
+        assert_eq!(keys.verify_unsubscribe(&token), Some((list, text.to_owned())));
+        assert_eq!(Keys([8; 32]).verify_unsubscribe(&token), None);
+    }
+}
+
+/// Parses arbitrary input as a translation file. An accepted file must be accepted again.
+fn translation(text: &str) {
+    if let Ok(parsed) = parse_translation(text) {
+        let exported = serde_json::to_string(&parsed.texts).unwrap_or_default();
+        assert_eq!(parse_translation(&exported), Ok(parsed));
     }
 }
 

@@ -1,28 +1,37 @@
 //! Inbound mail: checks senders and recipients, and takes responsibility for messages.
 
+mod client_checks;
+mod collected;
 mod commit;
 mod delivery_plan;
 mod diagnostics;
+mod disclaimer;
 mod dns_records;
 mod etrn;
 mod events;
 pub(crate) mod filter;
 mod harvest;
 mod hidden_proxies;
+mod hold;
 mod invitation_limits;
 mod mail;
+pub(crate) mod mailing_lists;
 mod networks;
+mod news_post;
 mod pipeline;
 mod postmaster;
 mod provenance;
+mod quarantine;
 mod recipient;
 mod restrictions;
 mod routing;
 mod send_as;
 mod split_domain;
+mod subject_tags;
 mod submit;
 mod transform;
 mod user_notification;
+mod virus_scan;
 
 use std::{sync::Arc, time::Duration};
 
@@ -35,13 +44,16 @@ use posthouse_store::Stores;
 
 use crate::{rate_limit::OutboundLimiter, tracking::MessageTracker};
 use filter::FilterState;
-use harvest::HarvestGuard;
+use harvest::HourlyCounter;
 
+pub use collected::CollectedMessage;
 pub use delivery_plan::MAX_TARGETS;
 pub use dns_records::{DnsRecord, RecordState, mta_sts_id};
-pub use harvest::MAX_UNKNOWN_RECIPIENTS;
+pub use news_post::PostTarget;
 pub use pipeline::Accepted;
+pub use quarantine::{HeldPreview, Quarantine, QuarantineError, Requester};
 pub use restrictions::SenderKind;
+pub use virus_scan::ScannerStatistics;
 
 /// The default timeout for all filtering of a message. It is short because many SMTP clients
 /// disconnect long before the timeout that RFC 5321 recommends.
@@ -56,7 +68,9 @@ pub struct Mta {
     host: String,
     env: Environment,
     filter_timeout: Duration,
-    harvest_guard: HarvestGuard,
+    /// The unknown recipients of each client since it last delivered a message.
+    unknown_recipients: HourlyCounter,
+    client_messages: HourlyCounter,
     sender_domains: hidden_proxies::SenderDomains,
     /// The resolver for filtering inbound mail. If it is `None`, the DNS-based checks are skipped.
     resolver: Option<Resolver>,
@@ -88,7 +102,8 @@ impl Mta {
             host,
             env,
             filter_timeout: FILTER_TIMEOUT,
-            harvest_guard: HarvestGuard::default(),
+            unknown_recipients: HourlyCounter::default(),
+            client_messages: HourlyCounter::default(),
             sender_domains: hidden_proxies::SenderDomains::default(),
             resolver: None,
             filter: Arc::default(),

@@ -5,24 +5,32 @@
 //! delivers spooled messages, retries them and sends DSNs. [`tracking`] records every decision.
 #![forbid(unsafe_code)]
 
+pub mod disclaimer;
 mod folder_selector;
 #[doc(hidden)]
 pub mod fuzz;
 mod inbound;
 mod mailboxes;
 pub mod message;
+pub mod notices;
 pub mod queue;
 mod rate_limit;
 mod spool_flags;
+mod srs_key;
+mod template;
 pub mod tracking;
 mod transaction;
+mod unpack;
 
+pub use inbound::mailing_lists::{List, ListAction, ListError, ListRequest, MailingLists};
 pub use inbound::{
-    Accepted, DnsRecord, FILTER_TIMEOUT, MAX_TARGETS, MAX_UNKNOWN_RECIPIENTS, Mta, RecordState,
-    SenderKind, mta_sts_id,
+    Accepted, CollectedMessage, DnsRecord, FILTER_TIMEOUT, HeldPreview, MAX_TARGETS, Mta,
+    PostTarget, Quarantine, QuarantineError, RecordState, Requester, ScannerStatistics, SenderKind,
+    mta_sts_id,
 };
 pub use queue::{
     ConnectionTest, HttpClient, QueueContext, RecipientDescription, SRS_SECRET, SpoolDescription,
     describe, dkim_secret_name, run_queue,
 };
+pub use srs_key::ensure_srs_key;
 pub use transaction::{AuthenticatedUser, Channel, EarlyRejection, Peer, Recipient, Transaction};

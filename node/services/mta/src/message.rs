@@ -13,6 +13,7 @@ mod trace;
 pub use dedup::{dedup_key, log_id};
 pub use dsn::{DsnAction, DsnRecipient, DsnSpec, build_dsn};
 pub use long_lines::{has_long_line, wrap_long_lines};
+pub(crate) use long_lines::{is_composite, quoted_printable};
 pub(crate) use notification::Notification;
 pub use submission::{CompletedMessage, complete_submission};
 pub use trace::{ReceivedField, date_time, strip_delivery_fields, with_delivered_to, with_trace};

@@ -13,13 +13,15 @@ mod delivery_id;
 mod describe;
 mod destinations;
 mod direct;
+mod disclaimer;
 mod dispatch;
-mod dkim;
+pub(crate) mod dkim;
 mod dnssec;
 mod future_release;
 mod http_client;
 mod imip;
 mod in_flight;
+mod list_delivery;
 mod local_delivery;
 pub(crate) mod mta_sts;
 mod mx_lookup;
@@ -30,14 +32,20 @@ mod relay;
 mod relay_token;
 mod remote_delivery;
 mod retry;
+mod sending_policy;
 mod sent_copy;
 mod sieve;
 mod spool_update;
 mod tls_policy;
 mod transaction;
 mod unsent_notice;
+mod wait_log;
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use hickory_resolver::proto::dnssec::TrustAnchors;
 use parking_lot::Mutex;
@@ -60,17 +68,20 @@ use in_flight::{EntryId, InFlight};
 use mta_sts::StsCache;
 use opportunistic_starttls::HandshakeFailures;
 use relay_token::TokenCache;
+use wait_log::WaitLog;
 
 pub use describe::{RecipientDescription, SpoolDescription, describe};
 pub use dkim::dkim_secret_name;
 pub use http_client::HttpClient;
 pub use probe::ConnectionTest;
 pub(crate) use probe::{CalloutResult, Prober};
+pub use sending_policy::{
+    ForwardingMode, ForwardingPolicy, OutboundPolicy, SendingGate, WaitReason, flush_change,
+};
 pub use sieve::SRS_SECRET;
 pub(crate) use sieve::srs_key;
 pub use unsent_notice::{UnsentReason, unsent_notice};
 
-pub use destinations::{MAX_CONNECTIONS, MAX_CONNECTIONS_PER_DOMAIN};
 pub use remote_delivery::{MAX_ADDRESSES, MAX_RECONNECTS, MAX_SESSIONS};
 pub use retry::RETRY_SCHEDULE;
 pub use transaction::MAX_RECIPIENTS;
@@ -97,6 +108,7 @@ pub struct QueueContext {
     env: Environment,
     tls: Arc<rustls::ClientConfig>,
     destinations: Destinations,
+    lists: list_delivery::ListDelivery,
     handshakes: HandshakeFailures,
     local_memory: Semaphore,
     /// Limits the number of threads that process calendars.
@@ -138,13 +150,14 @@ impl QueueContext {
                 host.clone(),
                 env.clone(),
             ),
+            destinations: Destinations::new(directory.clone()),
             stores,
             directory,
             resolver,
             host,
             env,
             tls: tls::opportunistic()?,
-            destinations: Destinations::default(),
+            lists: list_delivery::ListDelivery::default(),
             handshakes: HandshakeFailures::default(),
             local_memory: Semaphore::new(LOCAL_DELIVERY_KIB as usize),
             calendar_workers: Arc::new(Semaphore::new(imip::CALENDAR_WORKERS)),
@@ -189,6 +202,10 @@ impl QueueContext {
         self.stores.store(store).is_some_and(|local| local.has_lease())
     }
 
+    fn gate(&self) -> SendingGate<'_> {
+        SendingGate::load(&self.directory, self.env.clock.now())
+    }
+
     /// Returns whether an entry that the store listed as due must nevertheless wait.
     fn must_wait(&self, store: GroupId, entry: &SpoolEntry) -> bool {
         let clock = &self.env.clock;
@@ -209,6 +226,7 @@ pub async fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) {
     let tasks = TaskTracker::new();
     let clock = context.env.clock.clone();
     let mut policies_refreshed = clock.monotonic();
+    let mut wait_logs: HashMap<GroupId, WaitLog> = HashMap::new();
     while !stop.is_cancelled() {
         let began = clock.monotonic();
         if began.saturating_sub(policies_refreshed) >= mta_sts::LOCAL_CACHE_TTL {
@@ -221,7 +239,7 @@ pub async fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) {
         // A node that has lost the lease starts no deliveries.
         for store in context.stores.local().iter().filter(|store| store.has_lease()) {
             context.release_due(store).await;
-            start_due(&context, store, &tasks).await;
+            start_due(&context, store, &tasks, wait_logs.entry(store.id()).or_default()).await;
         }
         let backoff =
             (clock.monotonic().saturating_sub(began) * SCAN_BACKOFF_FACTOR).min(POLL_INTERVAL);
@@ -249,8 +267,13 @@ fn is_spool_event(event: &Event) -> bool {
     matches!(event, Event::Spool | Event::Missed)
 }
 
-/// Spawns a task for each due entry that the concurrency limits allow.
-async fn start_due(context: &Arc<QueueContext>, store: &Store, tasks: &TaskTracker) {
+/// Spawns a task for each due entry that the sending policy and the concurrency limits allow.
+async fn start_due(
+    context: &Arc<QueueContext>,
+    store: &Store,
+    tasks: &TaskTracker,
+    wait_log: &mut WaitLog,
+) {
     let domains = context.directory.domains();
     let names = domains.iter().flat_map(|domain| domain.aliases.iter().chain([&domain.name]));
     let local_domains: HashSet<String> = names.cloned().collect();
@@ -268,10 +291,14 @@ async fn start_due(context: &Arc<QueueContext>, store: &Store, tasks: &TaskTrack
                 return;
             }
         };
-        let Some(last) = entries.last().map(|entry| entry.id) else { return };
+        let Some(last) = entries.last().map(|entry| entry.id) else {
+            return wait_log.end_scan();
+        };
         after = last;
+        let gate = context.gate();
         for entry in entries {
-            if context.must_wait(store.id(), &entry) {
+            wait_log.record(context, &gate, store.id(), &entry);
+            if gate.holds(&entry) || context.must_wait(store.id(), &entry) {
                 continue;
             }
             if context.in_flight.lock().begin(store.id(), &entry, &local_domains) {

@@ -15,7 +15,10 @@ use posthouse_filter::rules::sending_lock;
 use posthouse_smtp_proto::{Address, Rejection, Reply};
 use posthouse_store::{DeliveryId, Envelope, MailboxId, Message, RelayRecipient, Request, Stores};
 
-use crate::message::Notification;
+use crate::{
+    message::Notification,
+    notices::{Catalogue, Text},
+};
 
 /// The number of slices into which a limit is divided.
 const SLICES: u64 = 20;
@@ -47,12 +50,6 @@ struct RateWindow {
     length: u64,
     index: u64,
     counter: &'static str,
-}
-
-impl RateWindow {
-    fn span(self) -> &'static str {
-        if self.length == HOUR { "an hour" } else { "a day" }
-    }
 }
 
 /// Enforces the hourly and daily limits on external recipients.
@@ -221,22 +218,7 @@ impl OutboundLimiter {
             return false;
         }
         tracing::warn!(target: "security", user = ?name, "account locked for sending to external recipients; the password may be compromised");
-        let text = format!(
-            "{name} tried to send mail to {} external recipients within {}. The account is now \
-             locked for sending to external recipients. It can still receive mail and send to \
-             internal recipients.\n\n\
-             The password is probably compromised. An administrator should set a new password, \
-             end the account's sessions, check the queue and the account's mail rules, and then \
-             unlock the account: posthouse user unlock {name}",
-            limit * LOCK_FACTOR,
-            window.span(),
-        );
-        self.notify(
-            window.account,
-            &format!("{name} is locked for sending to external recipients"),
-            &text,
-        )
-        .await;
+        self.notify(window, (Text::LockedSubject, Text::Locked), limit * LOCK_FACTOR).await;
         true
     }
 
@@ -250,21 +232,7 @@ impl OutboundLimiter {
         if self.claim_once(RateWindow { counter: "told", ..window }, 0).await != Ok(true) {
             return;
         }
-        let text = format!(
-            "{name} has sent mail to {limit} external recipients within {} and cannot send to \
-             more until that period ends.\n\n\
-             If this is not intended bulk mail, such as a newsletter, the password may be \
-             compromised. Set a new password and end the account's sessions.\n\
-             If the mail is legitimate, an administrator can raise \
-             smtp.external_recipients_hourly or smtp.external_recipients_daily.",
-            window.span(),
-        );
-        self.notify(
-            window.account,
-            &format!("{name} has reached the external recipient limit"),
-            &text,
-        )
-        .await;
+        self.notify(window, (Text::LimitReachedSubject, Text::LimitReached), limit).await;
     }
 
     /// Notifies the user and the administrators, once per window, that the forwarding limit was
@@ -274,20 +242,7 @@ impl OutboundLimiter {
             return;
         }
         tracing::warn!(target: "security", user = ?name, limit, "external forwarding limit reached by mail rules");
-        let text = format!(
-            "The mail rules of {name} have forwarded {limit} messages to external recipients \
-             within {}. Until that period ends, further messages stay in the mailbox and are not \
-             forwarded.\n\n\
-             If the mail is legitimate, an administrator can raise \
-             smtp.external_recipients_hourly or smtp.external_recipients_daily.",
-            window.span(),
-        );
-        self.notify(
-            window.account,
-            &format!("Mail rules of {name} have reached the external forwarding limit"),
-            &text,
-        )
-        .await;
+        self.notify(window, (Text::ForwardLimitSubject, Text::ForwardLimit), limit).await;
     }
 
     fn address(&self, account: AccountId) -> Option<String> {
@@ -299,8 +254,15 @@ impl OutboundLimiter {
         self.address(account).or_else(name).unwrap_or_default()
     }
 
-    /// Sends a notification to the user and the postmaster through the spool.
-    async fn notify(&self, account: AccountId, subject: &str, text: &str) {
+    /// Sends a notification in the user's language to the user and the postmaster, through the spool.
+    async fn notify(&self, window: RateWindow, (subject, text): (Text, Text), count: u64) {
+        let account = window.account;
+        let texts = Catalogue::for_account(&self.directory, account);
+        let period =
+            texts.get(if window.length == HOUR { Text::PeriodHour } else { Text::PeriodDay });
+        let (name, count) = (self.name(account), count.to_string());
+        let values = [("name", name.as_str()), ("count", count.as_str()), ("period", period)];
+        let (subject, text) = (&*texts.format(subject, &values), &*texts.format(text, &values));
         let postmaster = Address::postmaster(&self.directory.cluster_name()).to_string();
         let (id, own) = (self.env.random.u128(), self.address(account));
         let to = own.as_ref().unwrap_or(&postmaster);

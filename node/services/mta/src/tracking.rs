@@ -58,7 +58,8 @@ pub enum EventKind {
     Postponed,
     /// A mailbox's allow or block list or its Sieve script chose the folder.
     Sorted,
-    /// A Sieve script discarded the message, or a held message was cancelled.
+    /// A Sieve script discarded the message, a scheduled message was cancelled, or a message was
+    /// deleted from the quarantine.
     Discarded,
     /// An administrator corrected the spam classification.
     Corrected,
@@ -70,6 +71,10 @@ pub enum EventKind {
     Deferred,
     /// Delivery failed permanently.
     Failed,
+    /// The message was held in the quarantine.
+    Held,
+    /// The message was released from the quarantine.
+    Released,
 }
 
 impl EventKind {
@@ -91,6 +96,8 @@ impl EventKind {
             Self::Sent => "sent",
             Self::Deferred => "deferred",
             Self::Failed => "failed",
+            Self::Held => "held",
+            Self::Released => "released",
         }
     }
 }
@@ -167,6 +174,16 @@ impl TrackingEvent {
         Self { id, at: at.0, what: EventKind::Discarded, from, text, ..Self::default() }
     }
 
+    /// Returns the event that follows this one if it accepts the message into the quarantine.
+    pub(crate) fn held(&self, verdict: &Verdict) -> Option<Self> {
+        (self.what == EventKind::Accepted && verdict.action == FilterAction::Hold).then(|| Self {
+            what: EventKind::Held,
+            text: verdict.decided_by.explanation(),
+            cause: verdict.decided_by.cause().to_owned(),
+            ..self.clone()
+        })
+    }
+
     /// Adds the filter's verdict to the event.
     pub(crate) fn with_verdict(self, verdict: Option<&Verdict>) -> Self {
         let Some(verdict) = verdict else { return self };
@@ -180,7 +197,7 @@ impl TrackingEvent {
             points: verdict.points,
             by: verdict.decided_by.explanation(),
             cause: match verdict.action {
-                FilterAction::Accept => self.cause.clone(),
+                FilterAction::Accept | FilterAction::Hold => self.cause.clone(),
                 FilterAction::Junk | FilterAction::Reject => verdict.decided_by.cause().to_owned(),
             },
             because: verdict.reasons.iter().map(because).collect(),
@@ -245,6 +262,8 @@ enum TrackingRecord {
     Report(ReceivedReport),
     /// The Bayes tokens of a rejected message, with its log id.
     Tokens(String, Vec<TrainingSample>),
+    /// The name of a mail rule that matched a message, and the time in milliseconds.
+    RuleUse(String, u64),
 }
 
 /// Records and searches tracking events. Cloning is cheap.
@@ -314,6 +333,21 @@ impl MessageTracker {
         self.send(TrackingRecord::Tokens(id.to_owned(), samples));
     }
 
+    /// Records that the mail rules with these names have matched a message.
+    pub(crate) fn record_rule_use<'a>(
+        &self,
+        names: impl Iterator<Item = &'a String>,
+        at: Timestamp,
+    ) {
+        names.for_each(|name| self.send(TrackingRecord::RuleUse(name.clone(), at.0)));
+    }
+
+    /// Returns the name of each mail rule that has matched on this node, with the time of its last
+    /// match in milliseconds since the Unix epoch. This call blocks.
+    pub fn rule_use(&self) -> Vec<(String, u64)> {
+        self.reader.lock().rule_use().unwrap_or_default()
+    }
+
     /// Records a DMARC or TLS report from another server.
     pub fn record_report(&self, report: ReceivedReport) {
         self.send(TrackingRecord::Report(report));
@@ -357,6 +391,7 @@ impl MessageTracker {
 fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>) {
     while let Ok(first) = receiver.recv() {
         let (mut events, mut reports, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
+        let mut rule_use = Vec::new();
         let until = Instant::now() + BATCH_WINDOW;
         let more = || receiver.recv_timeout(until.saturating_duration_since(Instant::now())).ok();
         for record in std::iter::once(first).chain(std::iter::from_fn(more)).take(MAX_BATCH) {
@@ -364,10 +399,12 @@ fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>) {
                 TrackingRecord::TrackingEvent(event) => events.push(event.truncated()),
                 TrackingRecord::Report(report) => reports.push(report),
                 TrackingRecord::Tokens(id, samples) => tokens.push((id, samples)),
+                TrackingRecord::RuleUse(name, at) => rule_use.push((name, at)),
             }
         }
         // The tokens are written first, so that they are available as soon as the event is visible.
         let written = table.write_tokens(&tokens).and_then(|()| table.write(&events));
+        let written = written.and_then(|()| table.write_rule_use(&rule_use));
         if let Err(error) = written.and_then(|()| table.write_reports(&reports)) {
             tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
         }

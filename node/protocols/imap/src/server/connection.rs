@@ -112,7 +112,9 @@ impl ImapConnection {
     pub(super) async fn run(&mut self, stop: &CancellationToken) -> Result<(), ClosedError> {
         self.refresh_capabilities();
         let capabilities = self.session.capabilities().text();
-        let greeting = format!("{} Posthouse ready", self.context.services.host);
+        let names_product = self.context.services.directory.flag(key::GREETING_PRODUCT_NAME);
+        let product = if names_product { " Posthouse" } else { "" };
+        let greeting = format!("{}{product} ready", self.context.services.host);
         self.out.writer.status("*", "OK", Some(&format!("CAPABILITY {capabilities}")), &greeting);
         while let Some(raw) = self.read_command(stop).await? {
             let keep_open = self.handle_command(&raw, stop).await?;

@@ -98,7 +98,9 @@ impl Pop3Connection {
 
     /// Sends the greeting and handles commands until the connection ends.
     pub(super) async fn run(&mut self, stop: &CancellationToken) -> Result<(), ClosedError> {
-        self.out.writer.ok(format_args!("{} Posthouse ready", self.context.services.host));
+        let names_product = self.context.services.directory.flag(key::GREETING_PRODUCT_NAME);
+        let product = if names_product { " Posthouse" } else { "" };
+        self.out.writer.ok(format_args!("{}{product} ready", self.context.services.host));
         while let Some(line) = self.read_command(stop).await? {
             if !self.handle_command(&line, stop).await? {
                 break;

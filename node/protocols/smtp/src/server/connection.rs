@@ -8,16 +8,16 @@ use posthouse_auth::{
     SessionEndReason, SessionWatch, TlsSessionInfo,
 };
 use posthouse_directory::key;
-use posthouse_mta::{Accepted, Peer, SenderKind};
+use posthouse_mta::{Accepted, Peer, Recipient, SenderKind};
 use posthouse_net::{ClientSocket, Endpoints, Route, Stream};
-use posthouse_smtp_proto::{Rejection, Reply};
+use posthouse_smtp_proto::{RcptTo, Rejection, Reply};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::{Instant, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{SmtpContext, memory_budget::MemoryReservation};
+use super::{SmtpContext, greeting_delay, memory_budget::MemoryReservation};
 use crate::session::{
     ActionResult, ExpectedInput, ListenerMode, Session, SessionAction, SessionConfig, SessionLimits,
 };
@@ -71,6 +71,13 @@ pub(super) async fn run(
         (stream, tls, facts) = (secured.stream, Some(secured.description), Some(secured.info));
         registered.set_tls();
     }
+    if mode == ListenerMode::Transfer
+        && route != Route::HealthCheck
+        && let Some(delay) = context.mta.greeting_delay(address)
+        && !greeting_delay::wait(&mut stream, delay, address, &context, &stop).await
+    {
+        return;
+    }
     let peer = Peer { address, local, helo: String::new(), extended: false, tls };
     let reservation = MemoryReservation::new(context.budget.clone());
     let session = Session::new(session_config(&context, mode, &peer));
@@ -96,6 +103,7 @@ fn session_config(context: &SmtpContext, mode: ListenerMode, peer: &Peer) -> Ses
     let limit = |name| context.mta.directory().integer(name);
     SessionConfig {
         host: context.mta.host().to_owned(),
+        names_product: context.mta.directory().flag(key::GREETING_PRODUCT_NAME),
         mode,
         // An MTA with incompatible TLS would retry STARTTLS indefinitely, so STARTTLS is not
         // offered to it after a failed handshake.
@@ -286,10 +294,7 @@ impl SmtpConnection {
                 ActionResult::Checked(self.context.mta.flush_domain(&domain).await)
             }
             SessionAction::Resolve { rcpt, size, null_sender } => {
-                let from = (self.peer.address, SenderKind::new(self.session.user(), null_sender));
-                ActionResult::Resolved(
-                    self.context.mta.check_recipient(self.mode.channel(), from, *rcpt, size).await,
-                )
+                ActionResult::Resolved(self.resolve(*rcpt, size, null_sender).await)
             }
             SessionAction::Accept(transaction) => {
                 self.peer.helo = self.session.helo();
@@ -310,6 +315,23 @@ impl SmtpConnection {
             SessionAction::StartTls | SessionAction::Close => return,
         };
         self.session.answer(answer);
+    }
+
+    // The receiver is exclusive so that the future is `Send` without the connection being `Sync`.
+    async fn resolve(
+        &mut self,
+        rcpt: RcptTo,
+        size: u64,
+        null_sender: bool,
+    ) -> Result<Recipient, Reply> {
+        let (mta, client) = (&self.context.mta, self.peer.address);
+        if self.mode == ListenerMode::Transfer
+            && let Some(transaction) = self.session.resolving_transaction()
+        {
+            mta.check_client(client, transaction, &rcpt.path.address).await?;
+        }
+        let from = (client, SenderKind::new(self.session.user(), null_sender));
+        mta.check_recipient(self.mode.channel(), from, rcpt, size).await
     }
 
     fn check_sender(&self, address: &str) -> ActionResult {

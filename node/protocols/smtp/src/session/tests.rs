@@ -8,6 +8,7 @@ const ANNA: AccountId = AccountId(Uuid::from_u128(1));
 fn settings(mode: ListenerMode) -> SessionConfig {
     SessionConfig {
         host: "mail.example.test".into(),
+        names_product: true,
         mode,
         tls_available: true,
         tls: mode == ListenerMode::SubmissionTls,

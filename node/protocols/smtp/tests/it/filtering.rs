@@ -133,6 +133,28 @@ async fn attachment_policy_depends_on_file_type() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn dnsbl_has_its_own_score_is_named_in_tracking_and_can_be_disabled() {
+    use posthouse_filter::spam_score::{ListOptions, ScoringConfig};
+
+    let (site, zone) = (site().await, "secret.zen.bl.test");
+    site.set(key::FILTER_DNSBLS, &format!("{zone:?}")).await;
+    for name in ["2.0.0.127", "1.2.0.192"] {
+        site.dns.host(&format!("{name}.{zone}"), "127.0.0.2");
+    }
+    for (disabled, want) in [(false, (0, 1)), (true, (1, 1))] {
+        let lists = [(zone.to_owned(), ListOptions { disabled, score: Some(65) })].into();
+        site.change(Change::put(Uuid::nil(), &ScoringConfig { lists, ..Default::default() })).await;
+        let message = mail(&format!("Subject: {disabled}\r\n\r\nx\r\n"));
+        assert!(send(&site, TO, &message).await.starts_with("250"));
+        assert_eq!(counts(&site).await, want);
+    }
+    let event = site.wait_for_event("a@good.test", |one| one.subject == "false").await.remove(0);
+    let reasons: Vec<_> = event.because.iter().map(|one| (one.points, &*one.text)).collect();
+    assert_eq!(reasons, [(65, "The sending IP address 192.0.2.1 is listed in zen.bl.test.")]);
+    assert!(!site.folder("anna", "Junk").await[0].contains("secret"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn working_dnsbls_add_score_and_spam_traps_reject() {
     let site = site().await;
     site.set(key::FILTER_DNSBLS, "\"bl.test, dead.test\"").await;
@@ -148,6 +170,8 @@ async fn working_dnsbls_add_score_and_spam_traps_reject() {
     assert!(send(&site, TO, &mail("Subject: x\r\n\r\nx\r\n")).await.starts_with("250"));
     let found = &site.inbox("anna").await[0];
     assert!(found.contains("listed 3.0") && !found.contains("listed-twice"), "{found}");
+
+    assert!(found.contains("dnsbl-bl.test 0.0") && !found.contains("dead.test"), "{found}");
 
     site.set(key::FILTER_SPAM_TRAPS, "\"old.sales@example.test\"").await;
     let reply = send(

@@ -2,17 +2,22 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod addresses;
+mod client_checks;
 mod dane;
+mod disclaimers;
 mod dns_records;
 mod failover;
 mod false_positives;
+mod filter_controls;
 mod filtering;
 mod hostile;
 mod imip;
 mod leavers;
 mod legacy_tls;
 mod log;
+mod mailing_lists;
 mod next_hops;
+mod notice_languages;
 mod queue;
 mod receiving;
 mod relay_hosts;
@@ -21,6 +26,7 @@ mod restrictions;
 mod scanners;
 mod send_as;
 mod sender_records;
+mod sending_policy;
 mod sieve;
 mod sieve_actions;
 mod spam;
@@ -28,6 +34,7 @@ mod submission_service;
 mod support;
 mod tls_policy;
 mod two_stores;
+mod unpacking;
 
 // The in-process cluster of the store's tests.
 #[path = "../../../../store/tests/it/common/cluster.rs"]

@@ -1,7 +1,8 @@
 //! Tests for users who are restricted to their own domain or have a lower message size limit.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Actor, Change, Domain, DomainId, MailLimits, User, new_id,
+    Account, AccountId, AccountKind, Actor, Change, Domain, DomainId, DomainLimits, MailLimits,
+    User, new_id,
 };
 
 use crate::support;
@@ -163,4 +164,30 @@ async fn per_user_message_size_limit_is_enforced() {
         assert!(reply.starts_with(code), "{name}: {reply}");
     }
     assert_eq!(site.inbox("ben").await.len(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn domain_size_limit_applies_to_outgoing_mail_unless_the_user_has_a_limit() {
+    let site = TestServer::new().await;
+    let domain = site.directory.domains()[0].id;
+    let limits = DomainLimits { message_bytes: Some(1000), ..DomainLimits::default() };
+    change(&site, Change::put(domain, &limits)).await;
+    let own = MailLimits { message_bytes: Some(5000), ..MailLimits::default() };
+    change(&site, own.set(id(&site, "anna"))).await;
+    let long = format!("{MESSAGE}{}", "more of the same\r\n".repeat(80));
+    let send = async |name: &str| {
+        let from = format!("{name}@example.test");
+        site.authenticated(name).await.transaction(&from, &["ben@example.test"], &long).await
+    };
+    assert!(send("ben").await.starts_with("552 5.3.4"));
+    assert!(send("anna").await.starts_with("250"));
+    let inbound = site.transfer().await.mail("a@far.test", &["ben@example.test"], &long).await;
+    assert!(inbound.starts_with("250"), "{inbound}");
+
+    let (space, value) = (posthouse_directory::DocumentSpace::DomainLimits, Some("?".to_owned()));
+    change(&site, Change::PutDocument { space, key: domain.0.as_bytes().to_vec(), value }).await;
+    // An unreadable limit defers the mail.
+    let mut ben = site.authenticated("ben").await;
+    ben.expect("MAIL FROM:<ben@example.test>", 250).await;
+    ben.expect("RCPT TO:<anna@example.test>", 451).await;
 }

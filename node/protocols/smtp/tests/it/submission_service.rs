@@ -150,6 +150,10 @@ async fn submission_gets_the_same_checks_as_smtp() {
     site.set(key::MESSAGE_SIZE_LIMIT, &largest.to_string()).await;
     let large = SubmissionRequest { message: TEXT.repeat(20_000).into(), ..good.clone() };
     assert_eq!(refused(large).await, SubmissionError::TooLarge(largest));
+    let limits = posthouse_directory::DomainLimits { message_bytes: Some(5000), max_users: None };
+    site.change(Change::put(site.directory.domains()[0].id, &limits)).await;
+    let large = SubmissionRequest { message: TEXT.repeat(1000).into(), ..good.clone() };
+    assert_eq!(refused(large).await, SubmissionError::TooLarge(5000));
     assert_eq!((site.spool().await.len(), site.inbox("ben").await.len()), (0, 0));
 
     let [anna, ben] = ["anna", "ben"].map(|name| AccountId(site.mailbox(name).0));

@@ -30,7 +30,7 @@ use posthouse_directory::{
 };
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
 use posthouse_mta::{
-    FILTER_TIMEOUT, Mta, QueueContext, run_queue,
+    FILTER_TIMEOUT, MailingLists, Mta, QueueContext, run_queue,
     tracking::{MessageTracker, TrackingEvent, TrackingQuery},
 };
 use posthouse_net::dns::Resolver;
@@ -215,6 +215,8 @@ impl TestServer {
             None => sender,
         };
         let sender = sender.with_auth(self.auth.clone()).with_tracker(self.tracker.clone());
+        let lists = MailingLists::new(self.mta.clone(), || "https://web.test".to_owned());
+        let sender = sender.with_mailing_lists(lists);
         running.tasks.push(tokio::spawn(run_queue(Arc::new(sender), running.stop.clone())));
     }
 

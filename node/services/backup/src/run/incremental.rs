@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use posthouse_store::{
-    BodyHash, Folder, FolderState, FolderUse, MailboxState, MovedEmail, MovedItem, ObjectRow, Uid,
-    UidSet,
+    BodyHash, Folder, FolderState, MailboxState, MovedEmail, MovedItem, ObjectRow, Uid, UidSet,
 };
 
 use super::{BackupRun, label};
@@ -288,9 +287,9 @@ impl BackupRun<'_> {
         let pending: Vec<_> = all.values().filter(needs_body).map(|one| one.item.clone()).collect();
         let mut found = self.packer.find(pending.iter().map(|item| item.body).collect()).await?;
         for batch in batches(&pending, |item| item.size) {
-            // Recoverable items cannot be browsed in a restore point, so they need no label (the
+            // Hidden folders cannot be browsed in a restore point, so they need no label (the
             // sender and subject).
-            let is_browsable = folder.purpose != FolderUse::Recovery;
+            let is_browsable = !folder.purpose.is_hidden();
             let lacks_label =
                 |uid: Uid| is_browsable && new.contains(&uid) && !envelopes.contains_key(&uid);
             let wanted =

@@ -18,6 +18,7 @@ use posthouse_store::{
 use super::{
     Mta,
     delivery_plan::{DeliveryPlan, MAX_TARGETS, MailboxRecipient},
+    hold::hold_reason,
     mail::InboundMail,
     provenance::provenance,
     recipient::store_error_reply,
@@ -38,11 +39,14 @@ const LEGACY_MAX_LOCAL_PART: usize = 64;
 /// Below this level, nodes parse local parts such as `ken..sato` only if they are quoted.
 const MIN_LEVEL_LOOSE_DOTS: u32 = 7;
 /// The timeout for one store, which is longer than a leader election.
-const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(4);
 
 impl Mta {
     /// Stores the message for all its recipients, and returns when a quorum has it on disk.
     pub(super) async fn commit(&self, mail: &mut InboundMail<'_>, message: Vec<u8>) -> Reply {
+        if let Some(reason) = mail.verdict.as_ref().and_then(hold_reason) {
+            return self.hold(mail, reason, message).await.err().unwrap_or(Reply::Accepted);
+        }
         let InboundMail { peer, user, delivery, ref transaction, .. } = *mail;
         let mut plan = std::mem::take(&mut mail.plan);
         if let Some(user) = user {
@@ -177,6 +181,7 @@ impl Mta {
         self.adapt_to_level(&mut envelope, plan)?;
         plan.is_meeting =
             posthouse_mime::may_have_calendar(message) || posthouse_mime::may_have_winmail(message);
+        plan.may_unpack = crate::unpack::may_unpack(&self.directory, message);
         Ok(envelope)
     }
 
@@ -254,7 +259,14 @@ impl Mta {
 
     /// Chooses the store that accepts the message: the recipients' store if they share one, and
     /// otherwise a store that this node leads or can reach.
-    fn choose_store(&self, plan: &DeliveryPlan, excluded: &BTreeSet<GroupId>) -> Option<GroupId> {
+    pub(super) fn choose_store(
+        &self,
+        plan: &DeliveryPlan,
+        excluded: &BTreeSet<GroupId>,
+    ) -> Option<GroupId> {
+        if let Some(store) = plan.pinned_store {
+            return (!excluded.contains(&store)).then_some(store);
+        }
         let targets: BTreeSet<GroupId> =
             plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox)).collect();
         let one = targets.first().copied().filter(|_| targets.len() == 1);
@@ -284,9 +296,10 @@ impl Mta {
     fn plan_for_store(&self, plan: &DeliveryPlan, store: GroupId) -> Option<DeliveryPlan> {
         let mut store_plan = DeliveryPlan { local: BTreeMap::new(), ..plan.clone() };
         for (mailbox, rcpt) in &plan.local {
-            // Meeting messages and mail for users with Sieve scripts go through the spool, because
-            // only the queue updates calendars and runs scripts.
-            let at_once = !plan.is_meeting && !has_rules(&self.directory, AccountId(mailbox.0));
+            // Only the queue updates calendars, unpacks attachments and runs Sieve scripts, so
+            // such mail goes through the spool.
+            let needs_queue = plan.is_meeting || plan.may_unpack;
+            let at_once = !needs_queue && !has_rules(&self.directory, AccountId(mailbox.0));
             if at_once
                 && self.stores.store_of(*mailbox) == store
                 && rcpt.delivered_to == plan.delivered_to
@@ -311,7 +324,7 @@ impl Mta {
     }
 
     /// Converts a mailbox into a spool recipient.
-    fn spool_recipient(
+    pub(super) fn spool_recipient(
         &self,
         mailbox: MailboxId,
         rcpt: &MailboxRecipient,
@@ -354,7 +367,7 @@ impl Mta {
     }
 }
 
-fn envelope(transaction: &Transaction, message: &[u8]) -> Envelope {
+pub(super) fn envelope(transaction: &Transaction, message: &[u8]) -> Envelope {
     let parameters = &transaction.mail.parameters;
     Envelope {
         sender: transaction.sender().map(ToString::to_string).unwrap_or_default(),

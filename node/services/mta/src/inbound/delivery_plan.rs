@@ -29,6 +29,10 @@ pub(super) struct DeliveryPlan {
     pub(super) relayed: HashSet<String>,
     /// The message has calendar content, which the queue applies to calendars at delivery.
     pub(super) is_meeting: bool,
+    /// The only store that may accept the message, if the choice must not depend on the node.
+    pub(super) pinned_store: Option<posthouse_cluster::GroupId>,
+    /// The message may have packed files, which the queue converts at delivery.
+    pub(super) may_unpack: bool,
     /// The `Delivered-To` value of the shared copy. A mailbox that needs a different value gets its
     /// own copy through the spool.
     pub(super) delivered_to: Option<String>,

@@ -31,7 +31,7 @@ impl Mta {
             })
             .collect();
         if let Some((since, reason)) =
-            self.filter.scanners.current_outage(&self.scanner_config().addresses)
+            self.filter.scanners.external.current_outage(&self.scanner_config().addresses)
         {
             let minutes = since.as_secs() / 60;
             let message = format!("no virus scanner has responded for {minutes} minutes: {reason}");

@@ -3,11 +3,12 @@
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
-use posthouse_directory::DomainId;
+use posthouse_directory::{Actor, DomainId};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{Request, Response, SpoolId};
 
 use super::Mta;
+use crate::queue::{ForwardingMode, flush_change};
 
 /// The minimum interval between flushes of a domain, because unauthenticated clients can also send
 /// ETRN.
@@ -36,6 +37,14 @@ impl Mta {
                 return Reply::QueueStarted;
             }
             flushed.insert(domain.id, now);
+        }
+        let policy = self.forwarding_policy(domain.id);
+        if policy.is_ok_and(|policy| policy.mode != ForwardingMode::Immediate) {
+            let flush = flush_change(Some(domain.id), self.env.clock.now());
+            if self.directory.change(Actor::System("ETRN".into()), flush).await.is_err() {
+                self.etrn_throttle.0.lock().remove(&domain.id);
+                return Reply::StoreUnavailable;
+            }
         }
         let is_for = |address: &str| {
             let host = address.rsplit_once('@').map(|(_, host)| host);

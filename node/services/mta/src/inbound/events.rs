@@ -46,9 +46,16 @@ fn cause(reply: Reply) -> String {
         | SendingLocked
         | TooManyRecipients
         | TooManyUnknownRecipients
+        | ClientRateExceeded
         | TooManyConnections => "limit",
+        EarlyTalker | NoReverseDns | ReverseDnsMismatch | ReverseDnsUnavailable => "client",
+        UnknownSenderDomain | SenderHasNullMx | SenderDomainUnavailable | LocalSenderNeedsAuth => {
+            "sender"
+        }
         SenderNotOwned | FromNotOwned | OwnDomainOnly | RecipientRestricted
         | ExternalSenderDenied | AuthRequired | TlsRequired => "rights",
+        ListPostDenied | ListClosed => "rights",
+        ListModerationLimit => "limit",
         StoreUnavailable | ConfigurationError | DiskFull | NoMemory => "storage",
         _ => "other",
     };
@@ -86,14 +93,20 @@ impl Mta {
                 .to_owned(),
             from: sender,
             to: all.collect(),
-            host: if user.is_some() { String::new() } else { peer.address.to_string() },
+            host: match mail.collected {
+                Some(collected) => collected.host.to_owned(),
+                None if user.is_some() => String::new(),
+                None => peer.address.to_string(),
+            },
             user: name.cloned().unwrap_or_default(),
             subject: header.subject().unwrap_or_default(),
             size: size as u64,
             text: format!("{code} {text}{detail}"),
             ..TrackingEvent::default()
         };
+        let held = verdict.and_then(|verdict| event.held(verdict));
         self.record(event.with_verdict(verdict));
+        held.into_iter().for_each(|event| self.record(event));
     }
 
     pub(super) fn record(&self, event: TrackingEvent) {
@@ -133,16 +146,20 @@ impl Mta {
         });
     }
 
-    pub fn track_refused_connection(&self, address: IpAddr) {
+    /// Records a connection that was closed with `reply` instead of the greeting. Returns `false` if
+    /// the rate limit suppressed the record.
+    pub fn track_refused_connection(&self, address: IpAddr, reply: Reply) -> bool {
         let now = self.env.clock.now().seconds() / 60;
         let mut recorded = self.refused_clients.0.lock();
         if recorded.0 != now {
             *recorded = (now, HashSet::new());
         }
-        if recorded.1.len() < MAX_REFUSED_PER_MINUTE && recorded.1.insert(address) {
+        let is_recorded = recorded.1.len() < MAX_REFUSED_PER_MINUTE && recorded.1.insert(address);
+        if is_recorded {
             let (sender, recipients) = Default::default();
-            let rejection = EarlyRejection { sender, recipients, reply: Reply::TooManyConnections };
+            let rejection = EarlyRejection { sender, recipients, reply };
             self.track_rejection(address, None, rejection);
         }
+        is_recorded
     }
 }

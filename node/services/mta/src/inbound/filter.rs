@@ -4,8 +4,10 @@
 //! only for its attachments and for viruses.
 
 mod attachment_policy;
+mod disinfection;
 mod external_filter;
 mod inbound;
+mod internal_score;
 pub(crate) mod received;
 mod reject;
 mod reputation;
@@ -13,14 +15,14 @@ mod reputation;
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use posthouse_directory::{DeliveryTarget, DomainId, UnreadableDocument, key, name, parse_hosts};
+use posthouse_directory::{DeliveryTarget, Directory, DomainId, UnreadableDocument, key, name};
 use posthouse_filter::{
     auth_results,
-    bayes_training::{BayesTableCache, TrainingQueue, training_sample},
-    dnsbl::DnsblClient,
+    bayes_training::{BayesTableCache, TrainingQueue, training_samples},
+    dnsbl::{DnsblClient, DnsblKind},
     rules::{ActiveMailRules, resolved_sender_list},
-    scan::{ScanRequest, ScanResult, ScannerAddress, Scanners},
-    spam_score::{Points, RuleHit},
+    scan::{ScanRequest, ScanResult, ScannerAddress},
+    spam_score::{Points, RuleHit, ScoringConfig},
     verdict::{DecidedBy, DmarcEnforcement, FilterAction, Thresholds, Verdict},
 };
 use posthouse_mime::{Header, MailAddress};
@@ -36,6 +38,7 @@ use crate::{
     folder_selector::MAX_AUTHORS,
     message::log_id,
     transaction::{AuthenticatedUser, Peer, Transaction},
+    unpack::unpack,
 };
 use external_filter::ExternalFilter;
 use inbound::{DomainPolicy, InboundCheck};
@@ -55,7 +58,7 @@ const HAM_SAMPLE_RATE: u64 = 10;
 #[derive(Default)]
 pub(crate) struct FilterState {
     pub(crate) dnsbl: DnsblClient,
-    pub(crate) scanners: Scanners,
+    pub(crate) scanners: super::virus_scan::VirusScanners,
     pub(super) bayes_tables: BayesTableCache,
     pub(super) trainer: Option<TrainingQueue>,
 }
@@ -63,25 +66,37 @@ pub(crate) struct FilterState {
 /// The configured virus scanners.
 pub(super) struct ScannerConfig {
     pub(super) addresses: Vec<ScannerAddress>,
+    uses_builtin: bool,
     /// How long mail is deferred while the scanners are unavailable. `None` means indefinitely.
     max_outage: Option<Duration>,
+    directory: Directory,
 }
 
 impl ScannerConfig {
+    fn is_empty(&self) -> bool {
+        self.addresses.is_empty() && !self.uses_builtin
+    }
+
     /// Scans a message. If no scanner is configured, the message counts as clean.
-    async fn scan(&self, filter: &FilterState, request: &ScanRequest<'_>) -> ScanResult {
-        if self.addresses.is_empty() {
+    pub(super) async fn scan(&self, filter: &FilterState, request: &ScanRequest<'_>) -> ScanResult {
+        if self.is_empty() {
             return ScanResult::Clean;
         }
         // Scanners infer the file type from the first bytes, which the sender must not control.
         // ClamAV, for example, skips a message that begins like an audio file.
         let return_path = format!("Return-Path: <{}>\r\n", request.sender);
-        let message = prepend_fields(&return_path, request.message);
+        let message = Bytes::from(prepend_fields(&return_path, request.message));
         let request = ScanRequest { message: &message, ..*request };
-        filter
-            .scanners
-            .scan(&self.addresses, &request, self.max_outage, Instant::now() + SCAN_TIMEOUT)
-            .await
+        let Self { addresses, uses_builtin, max_outage, directory } = self;
+        let deadline = Instant::now() + SCAN_TIMEOUT;
+        let result =
+            filter.scanners.scan(addresses, *uses_builtin, &request, *max_outage, deadline).await;
+        // A scanner may not decode everything that local delivery unpacks.
+        let Some(unpacked) = unpack(directory, &message).await else { return result };
+        let request = ScanRequest { message: &unpacked.message, ..request };
+        result.combine(
+            filter.scanners.scan(addresses, *uses_builtin, &request, *max_outage, deadline).await,
+        )
     }
 }
 
@@ -106,6 +121,8 @@ struct FilterResult {
     /// Whether to train on the message as spam or as ham, if its class is certain without user
     /// feedback.
     train_as_spam: Option<bool>,
+    /// The message without the attachments that were removed, if there are any.
+    modified: Option<Vec<u8>>,
 }
 
 impl Mta {
@@ -114,15 +131,19 @@ impl Mta {
         let transaction = &mut mail.transaction;
         self.strip_forged_results(&mut transaction.message);
         let message = Arc::new(std::mem::take(&mut transaction.message));
-        let result = self.evaluate(mail.peer, mail.user, transaction, &message);
+        let result = self.evaluate(mail.peer, mail.user, mail.collected, transaction, &message);
         let result =
             timeout(self.filter_timeout, result).await.unwrap_or(Err(Reply::FilterTimeout));
-        let Ok(Some(result)) = result else {
+        let Ok(Some(mut result)) = result else {
             transaction.message = Arc::unwrap_or_clone(message);
             return result.map(drop).map_err(Rejection::from);
         };
+        if result.verdict.action == FilterAction::Hold && !self.can_hold(mail.user, &mail.plan) {
+            result.verdict.action = FilterAction::Reject;
+        }
         self.auto_train(&log_id(mail.delivery), &result, transaction, &message).await;
-        transaction.message = [result.fields.as_bytes(), &message].concat();
+        transaction.message =
+            [result.fields.as_bytes(), result.modified.as_deref().unwrap_or(&message)].concat();
         let rejection = rejection(&result);
         // A message that is deferred because no scanner was available has no verdict to record.
         let is_decided = rejection.is_none() || result.verdict.action == FilterAction::Reject;
@@ -173,17 +194,24 @@ impl Mta {
         &self,
         peer: &Peer,
         user: Option<&AuthenticatedUser>,
+        collected: Option<&super::CollectedMessage<'_>>,
         transaction: &Transaction,
         message: &Arc<Vec<u8>>,
     ) -> Result<Option<FilterResult>, Reply> {
-        let origin = user.is_none().then(|| self.original_client(peer, message)).flatten();
+        let origin = match collected {
+            Some(collected) => collected.original_client(message),
+            None => user.is_none().then(|| self.original_client(peer, message)).flatten(),
+        };
         let is_device = || self.may_relay(peer.address) || !self.is_trusted_relay(peer.address);
-        if user.is_some() || origin.is_none() && is_device() {
+        if user.is_some() || origin.is_none() && collected.is_none() && is_device() {
             let result = self.filter_outbound(peer, user, transaction, message).await;
+            let result = result.map_err(|_| Reply::ConfigurationError)?;
+            let result = self.score_internal(peer, transaction, message, result).await;
             return result.map_err(|_| Reply::ConfigurationError);
         }
         let check = self.inbound_check(peer, origin, transaction, message).await;
-        let check = check.map_err(|_| Reply::ConfigurationError)?;
+        let mut check = check.map_err(|_| Reply::ConfigurationError)?;
+        check.is_collected = collected.is_some();
         let message = message.clone();
         // The size is multiplied by the number of recipient domains, because the message is
         // tokenised once for each domain.
@@ -215,8 +243,9 @@ impl Mta {
             && !matches!(decided_by, DecidedBy::Virus(_) | DecidedBy::Attachment(_))
         {
             let (domains, message) = (domains(), message.clone());
-            let tokenise =
-                move || domains.map(|domain| training_sample(domain, &message, true)).collect();
+            let level = self.directory.level();
+            let samples = move |domain| training_samples(level, domain, &message, true);
+            let tokenise = move || domains.flat_map(samples).collect();
             tracker.store_tokens(id, self.env.blocking(tokenise).await.unwrap_or_default());
         }
     }
@@ -239,7 +268,7 @@ impl Mta {
         let authors = from.iter().filter_map(reputation::format_address).take(MAX_AUTHORS);
         let authors = authors.chain([sender.clone()]);
         let authors: Vec<String> = authors.filter(|address| !address.is_empty()).collect();
-        let list = |name| parse_hosts(&self.directory.text(name)).unwrap_or_default();
+        let scoring = ScoringConfig::load(&self.directory)?;
         let mut domains = Vec::new();
         for (id, name) in self.recipient_domains(transaction) {
             let bayes =
@@ -257,6 +286,7 @@ impl Mta {
         Ok(InboundCheck {
             filter: self.filter.clone(),
             env: self.env.clone(),
+            tracker: self.tracker.clone(),
             dns,
             client,
             helo,
@@ -266,13 +296,15 @@ impl Mta {
             authors,
             reputation,
             thresholds: self.spam_thresholds(),
-            ip_dnsbls: list(key::FILTER_DNSBLS),
-            uri_dnsbls: list(key::FILTER_URIBLS),
+            ip_dnsbls: scoring.enabled_zones(&self.directory, DnsblKind::Addresses),
+            uri_dnsbls: scoring.enabled_zones(&self.directory, DnsblKind::Domains),
+            scoring,
             senders: resolved_sender_list(&self.directory, Uuid::nil())?,
             domains,
             rules: ActiveMailRules::load(&self.directory, false, has)?,
             attachment_policy: self.attachment_policy(transaction),
             scanner_config: self.scanner_config(),
+            options: self.inbound_options(),
             external_filter: raters.into_iter().next().map(|address| ExternalFilter {
                 address,
                 host: self.host.clone(),
@@ -282,6 +314,7 @@ impl Mta {
             hit_spam_trap: transaction.recipients.iter().any(|to| {
                 to.targets.is_empty() && !is_report_address(&self.directory, &to.address)
             }),
+            is_collected: false,
             only_role_recipients: transaction
                 .recipients
                 .iter()
@@ -295,7 +328,9 @@ impl Mta {
         let minutes = self.directory.integer(key::FILTER_SCANNER_TIMEOUT);
         ScannerConfig {
             addresses,
+            uses_builtin: self.directory.flag(key::ANTIVIRUS_ENABLED),
             max_outage: (minutes > 0).then(|| Duration::from_secs(minutes * 60)),
+            directory: self.directory.clone(),
         }
     }
 
@@ -336,11 +371,14 @@ impl Mta {
         let dmarc_enforcement = match self.directory.text(key::FILTER_DMARC_POLICY).as_str() {
             "nothing" => DmarcEnforcement::ScoreOnly,
             "junk" => DmarcEnforcement::QuarantineOnly,
+            "hold" => DmarcEnforcement::Hold,
             _ => DmarcEnforcement::Full,
         };
         Thresholds {
             junk: points(key::FILTER_JUNK_SCORE),
             reject: points(key::FILTER_REJECT_SCORE),
+            holds_spam: self.directory.flag(key::QUARANTINE_SPAM),
+            holds_viruses: self.directory.flag(key::QUARANTINE_VIRUSES),
             dmarc_enforcement,
         }
     }

@@ -1,23 +1,21 @@
-//! Protection against directory harvesting: clients that try too many unknown recipients without
-//! delivering a message are blocked temporarily.
+//! Hourly counters for each client IP address. They limit unknown recipients (directory harvesting)
+//! and messages.
 
 use std::{collections::HashMap, net::IpAddr, time::Duration};
 
 use parking_lot::Mutex;
 
-/// The number of unknown recipients from one IP address within [`WINDOW`] at which it is blocked.
-pub const MAX_UNKNOWN_RECIPIENTS: u32 = 100;
 /// The counting window, which is also the longest duration of a block.
 const WINDOW: Duration = Duration::from_secs(3600);
 /// Maximum number of tracked IP addresses.
 const MAX_ADDRESSES: usize = 100_000;
 
+/// For each address, the count and the start of its window on the monotonic clock.
 #[derive(Debug, Default)]
-pub(super) struct HarvestGuard(Mutex<HashMap<IpAddr, (u32, Duration)>>);
+pub(super) struct HourlyCounter(Mutex<HashMap<IpAddr, (u64, Duration)>>);
 
-impl HarvestGuard {
-    /// Counts an unknown recipient. `now` is the monotonic clock.
-    pub(super) fn record_unknown(&self, address: IpAddr, now: Duration) {
+impl HourlyCounter {
+    pub(super) fn increment(&self, address: IpAddr, now: Duration) {
         let mut counts = self.0.lock();
         if counts.len() >= MAX_ADDRESSES {
             counts.retain(|_, (_, start)| now.saturating_sub(*start) < WINDOW);
@@ -32,18 +30,16 @@ impl HarvestGuard {
         entry.0 = entry.0.saturating_add(1);
     }
 
-    /// Resets the count of a client that has delivered a message, which shows that it is a real
-    /// mail server.
     pub(super) fn reset(&self, address: IpAddr) {
         self.0.lock().remove(&address);
     }
 
-    /// Returns whether the IP address is currently blocked.
-    pub(super) fn is_blocked(&self, address: IpAddr, now: Duration) -> bool {
-        let counts = self.0.lock();
-        counts.get(&address).is_some_and(|(count, start)| {
-            *count >= MAX_UNKNOWN_RECIPIENTS && now.saturating_sub(*start) < WINDOW
-        })
+    /// Returns the count in the current window.
+    pub(super) fn count(&self, address: IpAddr, now: Duration) -> u64 {
+        match self.0.lock().get(&address) {
+            Some((count, start)) if now.saturating_sub(*start) < WINDOW => *count,
+            _ => 0,
+        }
     }
 }
 
@@ -52,21 +48,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn harvesting_client_is_blocked_for_an_hour() {
-        let harvest = HarvestGuard::default();
-        let [attacker, server]: [IpAddr; 2] =
-            ["192.0.2.1".parse().unwrap(), "192.0.2.2".parse().unwrap()];
+    fn each_client_is_counted_for_an_hour() {
+        let counter = HourlyCounter::default();
+        let (first, second) = ([192, 0, 2, 1].into(), [192, 0, 2, 2].into());
         let start = Duration::from_secs(10);
-        for round in 0..MAX_UNKNOWN_RECIPIENTS {
-            assert!(!harvest.is_blocked(attacker, start));
-            harvest.record_unknown(attacker, start);
-            harvest.record_unknown(server, start);
-            if round == MAX_UNKNOWN_RECIPIENTS / 2 {
-                harvest.reset(server);
-            }
+        for _ in 0..3 {
+            counter.reset(second);
+            counter.increment(first, start);
+            counter.increment(second, start);
         }
-        assert!(harvest.is_blocked(attacker, start));
-        assert!(!harvest.is_blocked(server, start), "it brings mail, too");
-        assert!(!harvest.is_blocked(attacker, start + WINDOW));
+        assert_eq!((counter.count(first, start), counter.count(second, start)), (3, 1));
+        assert_eq!(counter.count(first, start + WINDOW), 0);
+        counter.increment(first, start + WINDOW);
+        assert_eq!(counter.count(first, start + WINDOW), 1);
     }
 }

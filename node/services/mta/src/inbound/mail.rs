@@ -6,7 +6,7 @@ use posthouse_store::{
     DeliveryId, MailboxId, SharedMailboxAuditEntry, Submission, SubmissionOptions,
 };
 
-use super::delivery_plan::DeliveryPlan;
+use super::{delivery_plan::DeliveryPlan, disclaimer::DisclaimerOutcome};
 use crate::{
     message::date_time,
     transaction::{AuthenticatedUser, Peer, Transaction},
@@ -19,6 +19,8 @@ pub(super) struct InboundMail<'a> {
     pub(super) transaction: Transaction,
     /// The state of a submission that arrives through [`posthouse_store::SubmissionService`].
     pub(super) submission: Option<&'a mut SubmissionState>,
+    /// The origin of a message that was collected from a provider's mailbox.
+    pub(super) collected: Option<&'a super::CollectedMessage<'a>>,
     /// The size of the message as it was received, in bytes.
     pub(super) size: usize,
     pub(super) plan: DeliveryPlan,
@@ -29,6 +31,7 @@ pub(super) struct InboundMail<'a> {
     /// header fields.
     pub(super) fingerprint: Option<u64>,
     pub(super) verdict: Option<Verdict>,
+    pub(super) disclaimer: Option<DisclaimerOutcome>,
     /// The entry for the audit log of a shared mailbox in whose name the user sends.
     pub(super) audit_entry: Option<(MailboxId, SharedMailboxAuditEntry)>,
 }
@@ -46,13 +49,23 @@ impl<'a> InboundMail<'a> {
             size: transaction.message.len(),
             transaction,
             submission,
+            collected: None,
             plan: DeliveryPlan::default(),
             delivery: DeliveryId(0),
             external: Vec::new(),
             fingerprint: None,
             verdict: None,
+            disclaimer: None,
             audit_entry: None,
         }
+    }
+
+    /// Returns what message tracking records about an accepted message in addition to the reply.
+    pub(super) fn tracking_detail(&self) -> Option<String> {
+        let hold = self.submission.as_ref().and_then(|submission| submission.hold_detail());
+        let disclaimer = self.disclaimer.map(|outcome| outcome.to_string());
+        let hold = hold.or(self.collected.map(super::CollectedMessage::tracking_detail));
+        hold.into_iter().chain(disclaimer).reduce(|all, next| format!("{all}; {next}"))
     }
 }
 

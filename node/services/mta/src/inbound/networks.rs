@@ -30,6 +30,18 @@ impl Mta {
         is_listed(address, &self.directory.text(key::SMTP_SENDING_NETWORKS))
     }
 
+    /// Returns whether the client is exempt from the greeting delay and the client checks.
+    pub(super) fn is_exempt_client(&self, address: IpAddr) -> bool {
+        self.is_trusted(address)
+            || self.may_relay(address)
+            || is_listed(address, &self.directory.text(key::SMTP_EXEMPT_NETWORKS))
+    }
+
+    /// Returns whether the Received field omits the client's name and IP address.
+    pub(super) fn is_hidden_client(&self, address: IpAddr) -> bool {
+        self.directory.flag(key::SMTP_HIDE_RELAY_CLIENTS) && self.may_relay(address)
+    }
+
     /// Returns the domain that qualifies the addresses of a client on a private network: the domain
     /// mapped to the local IP address, or else the primary domain.
     pub fn default_domain(&self, peer: &Peer) -> Option<String> {

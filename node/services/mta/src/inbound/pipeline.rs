@@ -30,9 +30,13 @@ impl Mta {
     /// The steps of the pipeline. The first one that fails determines the reply.
     async fn run_steps(&self, mail: &mut InboundMail<'_>) -> Result<Reply, Rejection> {
         self.resolve_recipients(mail)?;
+        self.pin_collected(mail);
+        self.untag_submission(mail);
         self.filter(mail).await?;
+        self.tag_subject(mail);
         self.apply_rate_limit(mail).await?;
         let message = self.transform(mail).await?;
+        let message = self.check_list_rules(mail, message)?;
         let reply = self.commit(mail, message).await;
         if reply.is_error() { Err(reply.into()) } else { Ok(reply) }
     }
@@ -41,7 +45,7 @@ impl Mta {
     pub(super) async fn process(&self, mut mail: InboundMail<'_>) -> Result<Accepted, Rejection> {
         let result = self.run_steps(&mut mail).await;
         let reply = result.inspect_err(|rejection| self.log_transaction(&mail, rejection))?;
-        let detail = mail.submission.as_ref().and_then(|submission| submission.hold_detail());
+        let detail = mail.tracking_detail();
         self.log_transaction(&mail, &Rejection { reply, detail });
         let id = log_id(mail.delivery);
         self.after_acceptance(mail);
@@ -61,7 +65,8 @@ impl Mta {
     fn after_acceptance(&self, mail: InboundMail<'_>) {
         let Some(user) = mail.user else {
             self.record_sender_domain(&mail);
-            return self.harvest_guard.reset(mail.peer.address);
+            self.count_client_message(mail.peer.address);
+            return self.unknown_recipients.reset(mail.peer.address);
         };
         self.train_on_outbound(user, mail.external, &mail.transaction);
         let was_sent =

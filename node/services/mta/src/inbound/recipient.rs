@@ -3,7 +3,7 @@
 use std::{net::IpAddr, time::Duration};
 
 use posthouse_directory::{
-    AccountFilter, AccountId, AccountKind, DeliveryTarget, Directory, Rights, name,
+    AccountFilter, AccountId, AccountKind, DeliveryTarget, Directory, Rights, key, name,
 };
 use posthouse_smtp_proto::{Address, RcptTo, Reply};
 use posthouse_store::{MailboxId, Refusal, Request, Response, StoreError};
@@ -42,7 +42,8 @@ impl Mta {
     ) -> Result<Recipient, Reply> {
         let now = self.env.clock.monotonic();
         if channel == Channel::Transfer
-            && self.harvest_guard.is_blocked(from, now)
+            && self.unknown_recipients.count(from, now)
+                >= self.directory.integer(key::SMTP_MAX_UNKNOWN_RECIPIENTS)
             && !self.is_trusted(from)
         {
             return Err(Reply::TooManyUnknownRecipients);
@@ -61,7 +62,7 @@ impl Mta {
         if channel == Channel::Transfer && result == Err(Reply::NoSuchMailbox) {
             metrics::counter!("posthouse_smtp_unknown_recipients_total").increment(1);
             if !self.is_trusted(from) {
-                self.harvest_guard.record_unknown(from, now);
+                self.unknown_recipients.increment(from, now);
             }
         }
         result
@@ -135,6 +136,13 @@ impl Mta {
                 (false, true) => Ok(vec![DeliveryTarget::Remote(address.to_string())]),
                 (false, false) => Err(Reply::RelayDenied),
             };
+        }
+        // The internal addresses of a group name it by its id, and would bypass its restrictions.
+        let names_an_id = |(id, _)| uuid::Uuid::try_parse(id).is_ok();
+        if address.local().rsplit_once('-').is_some_and(names_an_id)
+            && self.directory.list_address(&address.to_string()).is_some()
+        {
+            return Err(Reply::NoSuchMailbox);
         }
         let resolution = self.directory.resolve(&address.to_string());
         if !resolution.local_domain {

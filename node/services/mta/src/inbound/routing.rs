@@ -98,7 +98,7 @@ impl Mta {
     /// Chooses the `Delivered-To` value for each mailbox. No user may see another recipient's
     /// address there, because it could be a Bcc. If there are several addresses, the field is
     /// omitted for a user's primary address, so that most mailboxes share one copy.
-    fn assign_delivered_to(&self, plan: &mut DeliveryPlan) {
+    pub(super) fn assign_delivered_to(&self, plan: &mut DeliveryPlan) {
         if self.stores.level() < MIN_LEVEL_DELIVERED_TO {
             return;
         }
@@ -125,8 +125,9 @@ impl Mta {
     /// Returns the delivery id. For purely local mail it derives from the content, so any node
     /// recognises a client's retry after a lost reply. Relayed mail gets a random id, because a
     /// message that failed remotely may be resent on purpose and must not count as a duplicate.
+    /// Mail for a mailing list counts as local.
     fn delivery_id(&self, plan: &DeliveryPlan, transaction: &Transaction) -> DeliveryId {
-        let same = plan.relay.is_empty().then(|| {
+        let same = (plan.relay.is_empty() || self.relays_only_to_lists(plan)).then(|| {
             let recipients = transaction.recipients.iter().map(|r| r.address.to_string()).collect();
             let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
             dedup_key(&sender, recipients, &transaction.message, self.env.clock.now())

@@ -5,11 +5,13 @@
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
-use posthouse_directory::{AccountFilter, DeliveryTarget, DomainId, Relay};
+use posthouse_directory::{
+    AccountFilter, DeliveryTarget, DomainId, Relay, UnreadableDocument, name,
+};
 use posthouse_smtp_proto::{Address, Reply};
 
 use super::Mta;
-use crate::queue::{CalloutResult, Prober};
+use crate::queue::{CalloutResult, ForwardingMode, ForwardingPolicy, Prober};
 
 /// How long callout results are cached.
 const POSITIVE_TTL: Duration = Duration::from_secs(24 * 3600);
@@ -23,7 +25,7 @@ pub(super) struct CalloutCache(Mutex<HashMap<String, (Duration, bool)>>);
 
 impl Mta {
     /// Resolves an address in a local domain that has no local recipient. Returns `None` if the
-    /// domain has no other server.
+    /// domain has no other server, or if the address is in an alias that is not forwarded.
     pub(super) async fn resolve_split_domain(
         &self,
         address: &Address,
@@ -32,6 +34,12 @@ impl Mta {
         let Ok(relay) = self.directory.split_domain_host(domain.id).transpose()? else {
             return Some(Err(Reply::ConfigurationError));
         };
+        let Ok(policy) = self.forwarding_policy(domain.id) else {
+            return Some(Err(Reply::ConfigurationError));
+        };
+        if policy.exclude_aliases && name::domain(address.domain()).as_ref() != Some(&domain.name) {
+            return None;
+        }
         let text = address.to_string();
         let accept = || Ok(vec![DeliveryTarget::Remote(text.clone())]);
         let now = self.env.clock.monotonic();
@@ -53,9 +61,11 @@ impl Mta {
             }
             // While the other server is unavailable, a recipient is accepted if an earlier callout
             // verified it. A backup MX accepts all recipients, because its purpose is to queue mail
-            // during such an outage.
+            // during such an outage. The same holds for a server that is online only at times.
             CalloutResult::Unavailable(_)
-                if cached.is_some_and(|(_, exists)| exists) || self.is_backup_mx(domain.id) =>
+                if cached.is_some_and(|(_, exists)| exists)
+                    || policy.mode != ForwardingMode::Immediate
+                    || self.is_backup_mx(domain.id) =>
             {
                 accept()
             }
@@ -64,6 +74,13 @@ impl Mta {
                 Err(Reply::CalloutFailed)
             }
         })
+    }
+
+    pub(super) fn forwarding_policy(
+        &self,
+        domain: DomainId,
+    ) -> Result<ForwardingPolicy, UnreadableDocument> {
+        self.directory.get(domain).map(Option::unwrap_or_default)
     }
 
     async fn callout(&self, relay: Relay, address: &str) -> CalloutResult {

@@ -51,8 +51,7 @@ impl Mta {
     /// Returns the view of an authenticated account that a mail transaction needs.
     pub fn session_user(&self, account: &Account, acting: Option<AccountId>) -> AuthenticatedUser {
         // If the limits are unreadable, `apply_restrictions` defers the recipients.
-        let max_message_size =
-            self.directory.own_mail_limits(account.id).unwrap_or_default().message_bytes;
+        let max_message_size = self.directory.outgoing_size_limit(account).unwrap_or_default();
         let own = |domain: &Arc<Domain>| domain.id == account.domain;
         let default_domain = self.directory.domains().into_iter().find(own);
         let default_domain = default_domain.map(|domain| domain.name.clone()).unwrap_or_default();

@@ -13,8 +13,12 @@ use crate::{
 };
 
 impl Mta {
-    /// Adds the trace fields and, for a submission, checks and completes the header (RFC 6409 §8).
+    /// Adds the trace fields and, for a submission, checks and completes the header (RFC 6409 §8)
+    /// and adds the disclaimer.
     pub(super) async fn transform(&self, mail: &mut InboundMail<'_>) -> Result<Vec<u8>, Rejection> {
+        if let Some(collected) = mail.collected {
+            return self.trace_collected(mail, collected);
+        }
         if mail.user.is_none() && !mail.external.is_empty() && self.may_relay(mail.peer.address) {
             mail.transaction.message =
                 [DEVICE_FIELD.as_bytes(), &mail.transaction.message].concat();
@@ -31,7 +35,8 @@ impl Mta {
         };
         let trace = ReceivedField {
             helo: peer.helo.clone(),
-            address: user.is_none().then_some(peer.address),
+            address: (user.is_none() && !self.is_hidden_client(peer.address))
+                .then_some(peer.address),
             host: self.host.clone(),
             protocol: protocol_name(transaction.mail.parameters.utf8, peer, user.is_some()),
             tls: peer.tls.clone(),
@@ -60,6 +65,7 @@ impl Mta {
             let shortened = self.env.blocking(move || wrap_long_lines(message)).await;
             message = shortened.map_err(|_| Reply::StoreUnavailable)?;
         }
+        (message, mail.disclaimer) = self.add_disclaimer(mail, user.account, message).await?;
         Ok(with_trace(&envelope_sender, delivered_to, &trace, &message))
     }
 

@@ -8,7 +8,8 @@ use posthouse_mime::{
     compose::{MimeWriter, TransferEncoding},
 };
 
-use super::{date_time, strip_delivery_fields};
+use super::{date_time, notification::wrap_lines, strip_delivery_fields};
+use crate::notices::{Catalogue, Text};
 
 /// The Action field of a recipient (RFC 3464 §2.3.3), ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,20 +34,12 @@ impl DsnAction {
         }
     }
 
-    const fn subject_and_intro(self) -> (&'static str, &'static str) {
+    const fn subject_and_intro(self) -> (Text, Text) {
         match self {
-            Self::Failed => ("Undeliverable", "Your message could not be delivered to:"),
-            Self::Delayed => (
-                "Delayed",
-                "Delivery is delayed. You do not need to resend your message. The server \
-                     will keep trying to deliver it to:",
-            ),
-            Self::Relayed => (
-                "Relayed",
-                "Your message was relayed to a server that does not send delivery notifications. \
-                 The recipients are:",
-            ),
-            Self::Delivered => ("Delivered", "Your message was delivered to:"),
+            Self::Failed => (Text::DsnFailedSubject, Text::DsnFailed),
+            Self::Delayed => (Text::DsnDelayedSubject, Text::DsnDelayed),
+            Self::Relayed => (Text::DsnRelayedSubject, Text::DsnRelayed),
+            Self::Delivered => (Text::DsnDeliveredSubject, Text::DsnDelivered),
         }
     }
 }
@@ -74,6 +67,8 @@ pub struct DsnSpec<'a> {
     pub host: &'a str,
     /// The sender of the original message, who receives the DSN.
     pub to: &'a str,
+    /// The texts of the subject and the human-readable part.
+    pub texts: &'a Catalogue,
     /// ENVID.
     pub envelope_id: Option<&'a str>,
     /// The time at which the message was accepted.
@@ -113,7 +108,7 @@ pub fn build_dsn(spec: &DsnSpec<'_>) -> Vec<u8> {
     MimeWriter::new()
         .field("From", &format!("Mail Delivery System <mailer-daemon@{host}>"))
         .field("To", &format!("<{to}>"))
-        .text_field("Subject", &format!("{subject}: mail delivery report"))
+        .text_field("Subject", spec.texts.get(subject))
         .field("Date", &date_time(spec.at))
         .field("Message-ID", &format!("<{id}@{host}>"))
         .field("Auto-Submitted", "auto-replied")
@@ -161,12 +156,13 @@ fn returned_header(message: &[u8]) -> &[u8] {
 }
 
 fn human_readable_part(spec: &DsnSpec<'_>) -> String {
-    let mut text = format!("This is the mail server {}.\r\n", spec.host);
+    let mut text = wrap_lines(&spec.texts.format(Text::DsnGreeting, &[("host", spec.host)]));
     let mut actions: Vec<DsnAction> = spec.recipients.iter().map(|r| r.action).collect();
     actions.sort_unstable();
     actions.dedup();
     for action in actions {
-        let _ = write!(text, "\r\n{}\r\n\r\n", action.subject_and_intro().1);
+        let intro = spec.texts.get(action.subject_and_intro().1);
+        let _ = write!(text, "\r\n{}\r\n", wrap_lines(intro));
         for recipient in spec.recipients.iter().filter(|r| r.action == action) {
             let _ = write!(
                 text,
@@ -176,8 +172,9 @@ fn human_readable_part(spec: &DsnSpec<'_>) -> String {
             );
         }
         if action == DsnAction::Delayed {
-            let _ =
-                write!(text, "\r\nDelivery will be retried until {}.\r\n", date_time(spec.expires));
+            let until =
+                spec.texts.format(Text::DsnRetryUntil, &[("date", &date_time(spec.expires))]);
+            let _ = write!(text, "\r\n{}", wrap_lines(&until));
         }
     }
     text

@@ -89,7 +89,7 @@ impl LineWrapper<'_> {
 
 /// Returns whether the header declares a composite type, even if no parts were found. Such content
 /// must not be encoded (RFC 2045 §6.4).
-fn is_composite(header: &[u8]) -> bool {
+pub(crate) fn is_composite(header: &[u8]) -> bool {
     let is_one = |value: &[u8]| {
         let value = value.trim_ascii_start().to_ascii_lowercase();
         value.starts_with(b"multipart") || value.starts_with(b"message")
@@ -153,7 +153,7 @@ fn fold(mut line: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Encodes `text` as quoted-printable (RFC 2045 §6.7).
-fn quoted_printable(text: &[u8]) -> Vec<u8> {
+pub(crate) fn quoted_printable(text: &[u8]) -> Vec<u8> {
     let digit = |value: u8| if value < 10 { b'0' + value } else { b'A' + value - 10 };
     let mut out = Vec::with_capacity(text.len() + text.len() / 8);
     for line in text.split_inclusive(|byte| *byte == b'\n') {

@@ -26,16 +26,6 @@ pub(crate) struct Notification<'a> {
 impl Notification<'_> {
     pub(crate) fn build(self) -> Vec<u8> {
         let Self { host, id, at, from, to, subject, text } = self;
-        let mut out = String::new();
-        for line in text.lines() {
-            let mut rest: String = line.chars().filter(|c| !c.is_control()).collect();
-            while rest.len() > MAX_LINE {
-                let tail = rest.split_off(rest.floor_char_boundary(MAX_LINE));
-                let _ = write!(out, "{rest}\r\n");
-                rest = tail;
-            }
-            let _ = write!(out, "{rest}\r\n");
-        }
         let subject: String = subject.chars().take(MAX_LINE).collect();
         MimeWriter::new()
             .field("Return-Path", "<>")
@@ -47,8 +37,23 @@ impl Notification<'_> {
             .field("Auto-Submitted", "auto-generated")
             .field("MIME-Version", "1.0")
             .field("Content-Type", "text/plain; charset=utf-8")
-            .body(TransferEncoding::EightBit, out.as_bytes())
+            .body(TransferEncoding::EightBit, wrap_lines(text).as_bytes())
     }
+}
+
+/// Returns the text with CRLF after each line, without control characters and overlong lines.
+pub(super) fn wrap_lines(text: &str) -> String {
+    let mut out = String::new();
+    for line in text.lines() {
+        let mut rest: String = line.chars().filter(|c| !c.is_control()).collect();
+        while rest.len() > MAX_LINE {
+            let tail = rest.split_off(rest.floor_char_boundary(MAX_LINE));
+            let _ = write!(out, "{rest}\r\n");
+            rest = tail;
+        }
+        let _ = write!(out, "{rest}\r\n");
+    }
+    out
 }
 
 #[cfg(test)]

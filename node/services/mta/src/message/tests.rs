@@ -159,6 +159,7 @@ fn dsn(address: &str, diagnostic: &str, original: &[u8], return_full: bool) -> V
     build_dsn(&DsnSpec {
         host: "h.test",
         to: "a@x.test",
+        texts: &crate::notices::Catalogue::default(),
         envelope_id: Some("env"),
         arrival: AT,
         expires: AT,

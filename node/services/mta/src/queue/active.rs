@@ -35,6 +35,9 @@ use crate::{
 /// time always exceeds the timeout for a next hop's final reply.
 pub(super) const LEASE_DURATION: Duration = Duration::from_secs(15 * 60);
 const LEASE_RENEW_INTERVAL: Duration = Duration::from_secs(4 * 60);
+/// The longest retry delay of an entry that also has waiting recipients. An entry has only one due
+/// time, so a longer delay could make them miss their sending window.
+const MAX_DELAY_WHILE_WAITING: Duration = Duration::from_secs(5 * 60);
 
 pub(super) type RecipientOutcomes<'a> = Vec<(&'a SpoolRecipient, DeliveryOutcome)>;
 
@@ -71,6 +74,8 @@ pub(super) struct ActiveEntry<'a> {
     pub(super) context: &'a QueueContext,
     pub(super) store: GroupId,
     pub(super) entry: &'a SpoolEntry,
+    /// The sending policy excludes some recipients from this attempt.
+    has_waiting: bool,
     /// The message, shared among concurrent deliveries. The weak reference keeps it out of memory
     /// while they wait.
     message: Mutex<Weak<Message>>,
@@ -87,12 +92,19 @@ pub(super) struct ActiveEntry<'a> {
 }
 
 impl<'a> ActiveEntry<'a> {
-    pub(super) fn new(context: &'a QueueContext, store: GroupId, entry: &'a SpoolEntry) -> Self {
-        let progress = Progress { remaining: entry.recipients.len(), due: None };
+    /// Begins an attempt for `ready` of the entry's recipients.
+    pub(super) fn new(
+        context: &'a QueueContext,
+        store: GroupId,
+        entry: &'a SpoolEntry,
+        ready: usize,
+    ) -> Self {
+        let progress = Progress { remaining: ready, due: None };
         Self {
             context,
             store,
             entry,
+            has_waiting: ready < entry.recipients.len(),
             message: Mutex::default(),
             subject: OnceLock::new(),
             leased_until: AtomicU64::new(0),
@@ -138,9 +150,13 @@ impl<'a> ActiveEntry<'a> {
     }
 
     /// Ensures that no other node sends to these recipients, and must be called before connecting.
-    /// Returns `false` if the lease cannot be acquired, or if the recipients have been tried since
-    /// the entry was read.
+    /// Returns `false` if the lease cannot be acquired, or if the recipients have been tried or put
+    /// on hold since the entry was read.
     pub(super) async fn acquire_lease(&self, states: &[&SpoolRecipient]) -> bool {
+        let gate = self.context.gate();
+        if states.iter().any(|state| gate.wait_reason(self.entry, state).is_some()) {
+            return false;
+        }
         let Some(local) = self.context.stores.store(self.store) else { return false };
         let _changing = self.progress.lock().await;
         if self.leased_until().is_some() && self.may_continue() {
@@ -276,7 +292,9 @@ impl<'a> ActiveEntry<'a> {
         let update = EntryUpdate::from_outcomes(self.entry, results, lifetime, now, random);
         let mut progress = self.progress.lock().await;
         progress.remaining = progress.remaining.saturating_sub(tried);
-        progress.due = progress.due.into_iter().chain(update.due).min();
+        let limit =
+            (self.has_waiting && update.due.is_some()).then(|| now.after(MAX_DELAY_WHILE_WAITING));
+        progress.due = progress.due.into_iter().chain(update.due).chain(limit).min();
         let due = if progress.remaining == 0 { progress.due } else { self.leased_until() };
         self.write_update(update, due.unwrap_or(now)).await;
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use posthouse_cluster::{Timestamp, env::Random};
 use posthouse_store::{SpoolEntry, SpoolOutcome, SpoolRecipient};
 
-use super::retry::{DeliveryFailure, DeliveryOutcome, retry_delay, short_retry_delay};
+use super::retry::{DeliveryFailure, DeliveryOutcome, RetryLimits, retry_delay, short_retry_delay};
 use crate::message::{DsnAction, DsnRecipient};
 
 /// The NOTIFY bits (RFC 3461 §4.1).
@@ -19,9 +19,17 @@ const DELAY: u8 = 4;
 pub(super) struct QueueLifetime {
     pub(super) delay_warning: Duration,
     pub(super) max_age: Duration,
+    pub(super) retry: RetryLimits,
 }
 
 impl QueueLifetime {
+    /// Estimates when retries end. A message that has waited beyond its lifetime, for example on
+    /// hold, is still retried for up to half of the lifetime.
+    pub(super) fn retry_until(self, accepted: Timestamp, now: Timestamp) -> Timestamp {
+        let end = accepted.after(self.max_age);
+        if end > now { end } else { now.after(self.max_age / 2) }
+    }
+
     /// Returns the age of a message and whether it has expired. A wrong clock alone, on this node
     /// or the accepting one, cannot expire a message: the attempts made must also cover at least
     /// half of the lifetime.
@@ -79,8 +87,8 @@ impl EntryUpdate {
         now: Timestamp,
         random: &dyn Random,
     ) {
-        let (age, expired) =
-            lifetime.check_expiry(entry.accepted, now, outcome.total_retry_time(state.attempts));
+        let tried = outcome.total_retry_time(state.attempts, lifetime.retry);
+        let (age, expired) = lifetime.check_expiry(entry.accepted, now, tried);
         let notify = state.recipient.notify;
         let address = &state.recipient.address;
         let recorded = match outcome {
@@ -129,7 +137,7 @@ impl EntryUpdate {
                 let attempts = state.attempts.saturating_add(1);
                 let next_attempt = now.after(match outcome {
                     DeliveryOutcome::StoreUnavailable(_) => short_retry_delay(attempts),
-                    _ => retry_delay(attempts, random),
+                    _ => retry_delay(attempts, lifetime.retry, random),
                 });
                 // The last attempt is made at the expiry time, not hours after it.
                 let end = entry.accepted.after(lifetime.max_age);
@@ -209,6 +217,7 @@ mod tests {
         let lifetime = QueueLifetime {
             delay_warning: Duration::from_secs(4 * 3600),
             max_age: Duration::from_secs(100 * 3600),
+            retry: RetryLimits::NONE,
         };
         EntryUpdate::from_outcomes(
             &entry,

@@ -1,29 +1,65 @@
 //! Limits concurrent connections per destination and tracks dead destinations.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+    time::Duration,
+};
 
 use parking_lot::Mutex;
+use posthouse_directory::{Directory, key};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::retry::DeliveryFailure;
 
-/// Maximum number of concurrent connections to all next hops.
-pub const MAX_CONNECTIONS: usize = 32;
-/// Maximum number of concurrent connections to one domain.
-pub const MAX_CONNECTIONS_PER_DOMAIN: usize = 4;
 /// How long a domain whose hosts were unreachable is skipped. Mail that becomes due in this period
 /// is deferred without waiting for the same timeout again.
 const DEAD_INTERVAL: Duration = Duration::from_secs(60);
 /// The number of tracked domains at which idle ones are evicted.
 const MAX_DOMAINS: usize = 10_000;
 
-struct Destination {
+/// A semaphore whose size follows a setting.
+struct ConnectionLimit {
     permits: Arc<Semaphore>,
+    size: AtomicUsize,
+}
+
+impl ConnectionLimit {
+    fn new() -> Self {
+        Self { permits: Arc::new(Semaphore::new(0)), size: AtomicUsize::new(0) }
+    }
+
+    /// Waits for a permit. After the limit has been lowered, released permits are discarded until
+    /// the size matches it.
+    async fn acquire(&self, limit: impl Fn() -> usize) -> Option<OwnedSemaphorePermit> {
+        loop {
+            let wanted = limit();
+            self.permits.add_permits(wanted.saturating_sub(self.size.fetch_max(wanted, SeqCst)));
+            let permit = self.permits.clone().acquire_owned().await.ok()?;
+            let shrink = |size: usize| (size > limit()).then(|| size - 1);
+            match self.size.fetch_update(SeqCst, SeqCst, shrink) {
+                Ok(_) => permit.forget(),
+                Err(_) => return Some(permit),
+            }
+        }
+    }
+
+    fn is_in_use(&self) -> bool {
+        self.permits.available_permits() < self.size.load(SeqCst)
+    }
+}
+
+struct Destination {
+    permits: Arc<ConnectionLimit>,
     dead: Option<(Duration, DeliveryFailure)>,
 }
 
 pub(super) struct Destinations {
-    total: Arc<Semaphore>,
+    directory: Directory,
+    total: ConnectionLimit,
     domains: Mutex<HashMap<String, Destination>>,
 }
 
@@ -33,13 +69,11 @@ pub(super) struct ConnectionPermit {
     _total: OwnedSemaphorePermit,
 }
 
-impl Default for Destinations {
-    fn default() -> Self {
-        Self { total: Arc::new(Semaphore::new(MAX_CONNECTIONS)), domains: Mutex::default() }
-    }
-}
-
 impl Destinations {
+    pub(super) fn new(directory: Directory) -> Self {
+        Self { directory, total: ConnectionLimit::new(), domains: Mutex::default() }
+    }
+
     /// Waits for a connection permit. Returns the cached failure if the domain is marked dead.
     /// `now` reads the monotonic clock.
     pub(super) async fn acquire(
@@ -48,25 +82,28 @@ impl Destinations {
         now: impl Fn() -> Duration,
     ) -> Result<ConnectionPermit, DeliveryFailure> {
         let permits = self.permits(domain, now())?;
-        let domain_permit = permits.acquire_owned().await;
+        let limit = |name| self.directory.integer(name) as usize;
+        let domain_permit = permits.acquire(|| limit(key::QUEUE_MAX_CONNECTIONS_PER_DOMAIN)).await;
         // The domain may have been marked dead during the wait.
         self.permits(domain, now())?;
-        let total = self.total.clone().acquire_owned().await;
+        let total = self.total.acquire(|| limit(key::QUEUE_MAX_CONNECTIONS)).await;
         match (domain_permit, total) {
-            (Ok(domain), Ok(total)) => Ok(ConnectionPermit { _domain: domain, _total: total }),
+            (Some(domain), Some(total)) => Ok(ConnectionPermit { _domain: domain, _total: total }),
             _ => Err(DeliveryFailure::local("4.3.2", "the service is shutting down")),
         }
     }
 
-    fn permits(&self, domain: &str, now: Duration) -> Result<Arc<Semaphore>, DeliveryFailure> {
+    fn permits(
+        &self,
+        domain: &str,
+        now: Duration,
+    ) -> Result<Arc<ConnectionLimit>, DeliveryFailure> {
         let mut domains = self.domains.lock();
         if domains.len() >= MAX_DOMAINS {
-            domains.retain(|_, destination| {
-                destination.permits.available_permits() < MAX_CONNECTIONS_PER_DOMAIN
-            });
+            domains.retain(|_, destination| destination.permits.is_in_use());
         }
         let destination = domains.entry(domain.to_owned()).or_insert_with(|| Destination {
-            permits: Arc::new(Semaphore::new(MAX_CONNECTIONS_PER_DOMAIN)),
+            permits: Arc::new(ConnectionLimit::new()),
             dead: None,
         });
         match &destination.dead {
@@ -87,5 +124,24 @@ impl Destinations {
         if let Some(destination) = self.domains.lock().get_mut(domain) {
             destination.dead = None;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn connection_limit_follows_its_setting_while_permits_are_in_use() {
+        let limit = ConnectionLimit::new();
+        let acquire = |setting| limit.acquire(move || setting).now_or_never().flatten();
+        let mut held: Vec<_> = std::iter::from_fn(|| acquire(3)).collect();
+        assert_eq!(held.len(), 3);
+        held.truncate(1);
+        assert!(acquire(1).is_none());
+        held.extend(std::iter::from_fn(|| acquire(2)));
+        assert_eq!(held.len(), 2);
     }
 }

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use posthouse_cluster::GroupId;
-use posthouse_directory::{Account, DeliveryTarget};
+use posthouse_directory::{Account, DeliveryTarget, Directory};
 use posthouse_smtp_proto::Address;
 use posthouse_store::{RelayRecipient, SpoolEntry, SpoolRecipient};
 
@@ -26,10 +26,14 @@ enum RecipientGroup<'a> {
     Malformed(&'a SpoolRecipient),
 }
 
-/// Attempts delivery to all recipients of an entry and records each result as soon as it is known.
+/// Attempts delivery to all recipients of an entry that the sending policy allows, and records each
+/// result as soon as it is known.
 pub(super) async fn process(context: &QueueContext, store: GroupId, entry: SpoolEntry) {
-    let active = ActiveEntry::new(context, store, &entry);
-    let groups = groups(context, &entry).into_iter().map(|group| run(&active, group));
+    let gate = context.gate();
+    let is_ready = |state: &&SpoolRecipient| gate.wait_reason(&entry, state).is_none();
+    let ready: Vec<_> = entry.recipients.iter().filter(is_ready).collect();
+    let active = ActiveEntry::new(context, store, &entry, ready.len());
+    let groups = groups(context, ready).into_iter().map(|group| run(&active, group));
     tokio::select! {
         _ = join_all(groups) => {}
         () = active.renew_lease() => {}
@@ -37,13 +41,13 @@ pub(super) async fn process(context: &QueueContext, store: GroupId, entry: Spool
     active.release().await;
 }
 
-fn groups<'a>(context: &QueueContext, entry: &'a SpoolEntry) -> Vec<RecipientGroup<'a>> {
+fn groups<'a>(context: &QueueContext, states: Vec<&'a SpoolRecipient>) -> Vec<RecipientGroup<'a>> {
     let mut domains: BTreeMap<String, Vec<&SpoolRecipient>> = BTreeMap::new();
     let (mut groups, mut local) = (Vec::new(), Vec::new());
-    for state in &entry.recipients {
+    for state in states {
         match Address::parse(&state.recipient.address) {
             Some(path) if is_local(&context.directory, path.address.domain()) => {
-                match context.is_split_routed(&state.recipient) {
+                match is_split_routed(&context.directory, &state.recipient) {
                     true => {
                         let domain = path.address.domain().to_owned();
                         domains.entry(domain).or_default().push(state);
@@ -95,31 +99,30 @@ async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>) {
 
 const DAY: u64 = 24 * 3_600_000;
 
+/// Returns whether a recipient in a local domain is hosted on the other server of a split domain.
+pub(super) fn is_split_routed(directory: &Directory, recipient: &RelayRecipient) -> bool {
+    let host = recipient.address.rsplit_once('@').map(|(_, host)| host);
+    let domain = host.and_then(|host| directory.domain_by_name(host));
+    recipient.notify & FLAG_MAILBOX == 0
+        && domain.is_some_and(|domain| directory.is_split_domain(domain.id))
+        && {
+            let found = directory.resolve(&recipient.address);
+            (found.targets.is_empty() && !found.left && found.limit.is_none())
+                || is_old_server_address(directory, &recipient.address)
+        }
+}
+
+/// Returns whether `address` is exactly the one that [`QueueContext::redirect_if_unmigrated`]
+/// returns. Such an address is not resolved again, because its aliases have already been expanded.
+fn is_old_server_address(directory: &Directory, address: &str) -> bool {
+    let old_address = |user: Arc<Account>| directory.old_server_address(user.id);
+    directory
+        .address_owner(address)
+        .and_then(old_address)
+        .is_some_and(|old_address| old_address == address)
+}
+
 impl QueueContext {
-    /// Returns whether a recipient in a local domain is hosted on the other server of a split
-    /// domain.
-    fn is_split_routed(&self, recipient: &RelayRecipient) -> bool {
-        let host = recipient.address.rsplit_once('@').map(|(_, host)| host);
-        let domain = host.and_then(|host| self.directory.domain_by_name(host));
-        recipient.notify & FLAG_MAILBOX == 0
-            && domain.is_some_and(|domain| self.directory.is_split_domain(domain.id))
-            && {
-                let found = self.directory.resolve(&recipient.address);
-                (found.targets.is_empty() && !found.left && found.limit.is_none())
-                    || self.is_old_server_address(&recipient.address)
-            }
-    }
-
-    /// Returns whether `address` is exactly the one that [`Self::redirect_if_unmigrated`] returns.
-    /// Such an address is not resolved again, because its aliases have already been expanded.
-    fn is_old_server_address(&self, address: &str) -> bool {
-        let old_address = |user: Arc<Account>| self.directory.old_server_address(user.id);
-        self.directory
-            .address_owner(address)
-            .and_then(old_address)
-            .is_some_and(|old_address| old_address == address)
-    }
-
     /// Replaces the mailbox of a user who has not been cut over yet with the user's address on the
     /// old server.
     pub(super) fn redirect_if_unmigrated(&self, target: DeliveryTarget) -> DeliveryTarget {

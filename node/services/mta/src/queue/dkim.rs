@@ -22,7 +22,7 @@ pub(super) struct SignerCache(Mutex<SignersByDomain>);
 
 /// Returns whether a local user, device or calendar originated the message. No other sender can
 /// produce these header fields.
-pub(super) fn is_locally_submitted(header: &Header<'_>) -> bool {
+pub(crate) fn is_locally_submitted(header: &Header<'_>) -> bool {
     header.all("X-Posthouse-Sender").next().is_some()
         || header.all("Received").next().is_some_and(|field| {
             let text = header.text(&field);
@@ -30,6 +30,19 @@ pub(super) fn is_locally_submitted(header: &Header<'_>) -> bool {
             text.trim_start().starts_with("by ")
                 && with.split_ascii_whitespace().next().is_some_and(|with| with.ends_with('A'))
         })
+}
+
+/// Returns the DKIM-Signature fields that the next hop accepts, or an empty string on failure.
+pub(super) fn sign(signer: &DomainSigner, domain: &str, message: &[u8], dkim: RelayDkim) -> String {
+    let signed = match dkim {
+        RelayDkim::Both => signer.sign(message),
+        RelayDkim::Rsa => signer.sign_for_relay(message),
+        RelayDkim::None => return String::new(),
+    };
+    signed.unwrap_or_else(|error| {
+        tracing::warn!(target: "warning", domain, error, "cannot add a DKIM signature to a message");
+        String::new()
+    })
 }
 
 impl QueueContext {
@@ -41,19 +54,14 @@ impl QueueContext {
         sender: &str,
         dkim: RelayDkim,
     ) -> String {
-        let sign = match dkim {
-            RelayDkim::Both => DomainSigner::sign,
-            RelayDkim::Rsa => DomainSigner::sign_for_relay,
-            RelayDkim::None => return String::new(),
-        };
+        if dkim == RelayDkim::None {
+            return String::new();
+        }
         let Some(domain) = self.signing_domain(&Header::parse(message), sender) else {
             return String::new();
         };
         let Some(signer) = self.signer(domain.id, &domain.name).await else { return String::new() };
-        sign(&signer, message).unwrap_or_else(|error| {
-            tracing::warn!(target: "warning", domain = %domain.name, error, "cannot add a DKIM signature to a message");
-            String::new()
-        })
+        sign(&signer, &domain.name, message, dkim)
     }
 
     /// Returns the domain that signs a message, or `None` if the message originated elsewhere.
@@ -76,7 +84,7 @@ impl QueueContext {
     }
 
     /// Returns the signer for a domain. A key is not used until its public key is published in DNS.
-    async fn signer(&self, domain: DomainId, name: &str) -> Option<Arc<DomainSigner>> {
+    pub(super) async fn signer(&self, domain: DomainId, name: &str) -> Option<Arc<DomainSigner>> {
         let now = self.env.clock.monotonic();
         let cached = self.signing.0.lock().get(&domain).cloned();
         if let Some((at, signer)) = cached

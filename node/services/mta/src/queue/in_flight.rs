@@ -6,13 +6,13 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use posthouse_cluster::GroupId;
 use posthouse_store::{SpoolEntry, SpoolId};
 
-use super::destinations::MAX_CONNECTIONS_PER_DOMAIN;
-
 /// Maximum number of entries in flight.
 const MAX_ENTRIES: usize = 500;
 /// Maximum number of entries in flight for one remote domain. This is enough to keep its
 /// connections busy while the spool is rescanned.
-const MAX_ENTRIES_PER_DOMAIN: usize = 10 * MAX_CONNECTIONS_PER_DOMAIN;
+const MAX_ENTRIES_PER_DOMAIN: usize = 40;
+/// Maximum number of batches in flight for one mailing list.
+const MAX_ENTRIES_PER_LIST: usize = 8;
 
 pub(super) type EntryId = (GroupId, SpoolId);
 
@@ -39,6 +39,18 @@ impl InFlight {
         let id = (store, entry.id);
         if self.is_full() || self.entries.contains_key(&id) {
             return false;
+        }
+        // The batches of a post count against their list instead of their domains, so that they
+        // cannot take the slots of other mail to those domains.
+        let sender = &entry.envelope.sender;
+        if sender.split_once("-bounces@").is_some_and(|(_, host)| local_domains.contains(host)) {
+            let count = self.domains.entry(sender.clone()).or_default();
+            let begins = *count < MAX_ENTRIES_PER_LIST;
+            if begins {
+                *count += 1;
+                self.entries.insert(id, BTreeSet::from([sender.clone()]));
+            }
+            return begins;
         }
         let domain = |address: &str| address.rsplit_once('@').map(|(_, domain)| domain.to_owned());
         let all = entry.recipients.iter().filter_map(|state| domain(&state.recipient.address));
@@ -74,6 +86,22 @@ mod tests {
     use crate::queue::tests::entry;
 
     const STORE: GroupId = GroupId(1);
+
+    #[test]
+    fn batches_of_a_post_leave_the_slots_to_other_mail_and_other_lists() {
+        let local_domains = HashSet::from(["ours.test".to_owned()]);
+        let mut in_flight = InFlight::default();
+        let mut begin = |id: u64, sender: &str| {
+            let mut batch = entry(id, &["a@large.test"]);
+            sender.clone_into(&mut batch.envelope.sender);
+            in_flight.begin(STORE, &batch, &local_domains)
+        };
+        let begun = (0..1000).filter(|id| begin(*id, "news-bounces@ours.test")).count();
+        assert_eq!(begun, MAX_ENTRIES_PER_LIST);
+        assert!(begin(1000, "other-bounces@ours.test"));
+        let others = (2000..3000).filter(|id| begin(*id, "anna@ours.test")).count();
+        assert_eq!(others, MAX_ENTRIES_PER_DOMAIN);
+    }
 
     #[test]
     fn one_domain_cannot_use_all_slots() {

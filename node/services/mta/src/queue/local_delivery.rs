@@ -30,6 +30,7 @@ use crate::{
     mailboxes::parse_remote,
     message::with_delivered_to,
     spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, FLAG_SENT_COPY},
+    unpack::unpack,
 };
 
 /// Maximum total size in bytes of the copies of one message that differ only in `Delivered-To`.
@@ -47,6 +48,9 @@ struct SpooledMessage<'a> {
     delivery: DeliveryId,
     entry: &'a SpoolEntry,
     message: &'a Message,
+    /// The form that mailboxes receive, if it differs. Forwards and Sieve scripts use the original,
+    /// so that its DKIM signatures stay valid.
+    unpacked: Option<&'a Message>,
 }
 
 /// The resolved destinations of a recipient.
@@ -87,7 +91,8 @@ impl QueueContext {
         states: Vec<&'a SpoolRecipient>,
         message: &Message,
     ) -> RecipientOutcomes<'a> {
-        let spooled = SpooledMessage { store, delivery: delivery(store, entry), entry, message };
+        let delivery = delivery(store, entry);
+        let spooled = SpooledMessage { store, delivery, entry, message, unpacked: None };
         let itip = self.parse_invitation(message).await;
         let (mut routes, mut results) = (Vec::new(), Vec::new());
         for state in states {
@@ -105,12 +110,19 @@ impl QueueContext {
         let by_store = self.group_by_store(&mut routes, invitation).await;
         let targets =
             invitation.map(|invitation| InvitationTargets { invitation, attendees: &attendees });
-        let outcomes = self.deliver_copies(spooled, by_store, targets).await;
+        let (unpacked, note) = unpack(&self.directory, &message.0)
+            .await
+            .map(|unpacked| (Message(unpacked.message.into()), unpacked.note))
+            .unzip();
+        let for_mailboxes = SpooledMessage { unpacked: unpacked.as_ref(), ..spooled };
+        let outcomes = self.deliver_copies(for_mailboxes, by_store, targets).await;
         if let Some(invitation) = invitation {
             self.refresh_attendees(invitation, &attendees).await;
         }
         for route in routes {
-            results.push((route.state, self.complete_route(spooled, route, &outcomes).await));
+            let (state, note) = (route.state, note.filter(|_| !route.mailboxes.is_empty()));
+            let outcome = self.complete_route(spooled, route, &outcomes).await;
+            results.push((state, with_note(outcome, note)));
         }
         results
     }
@@ -123,9 +135,13 @@ impl QueueContext {
         state: &'a SpoolRecipient,
         itip: &ItipContent,
     ) -> Result<LocalRoute<'a>, DeliveryOutcome> {
-        let SpooledMessage { store, delivery, entry, message } = spooled;
+        let SpooledMessage { store, delivery, entry, message, .. } = spooled;
         if state.recipient.notify & FLAG_SENT_COPY != 0 {
             return Err(self.save_sent_copy((delivery, entry), &state.recipient, message).await);
+        }
+        if let Some(outcome) = self.deliver_to_list((store, entry), &state.recipient, message).await
+        {
+            return Err(outcome);
         }
         let note = match itip {
             ItipContent::Invitation(invitation) => {
@@ -183,14 +199,19 @@ impl QueueContext {
     ) -> MailboxOutcomes {
         let message = spooled.message;
         let copies = by_store.values().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>().len();
-        let adds_field = copies.saturating_mul(message.0.len()) <= MAX_COPY_BYTES;
+        let size = message.0.len() + spooled.unpacked.map_or(0, |unpacked| unpacked.0.len());
+        let adds_field = copies.saturating_mul(size) <= MAX_COPY_BYTES;
         let deliveries = by_store.into_iter().map(|(target, by_address)| async move {
             let mut outcomes = MailboxOutcomes::new();
             for (address, mailboxes) in by_address {
                 let address = address.as_deref();
-                let copy = with_delivered_to(&message.0, address.filter(|_| adds_field));
-                let copy = copy.map_or_else(|| message.clone(), |copy| Message(copy.into()));
-                let copy = SpooledMessage { message: &copy, ..spooled };
+                let copy_of = |message: &Message| {
+                    let copy = with_delivered_to(&message.0, address.filter(|_| adds_field));
+                    copy.map_or_else(|| message.clone(), |copy| Message(copy.into()))
+                };
+                let (copy, unpacked) = (copy_of(message), spooled.unpacked.map(copy_of));
+                let copy =
+                    SpooledMessage { message: &copy, unpacked: unpacked.as_ref(), ..spooled };
                 outcomes.extend(
                     self.deliver_to_store(target, copy, address, mailboxes, invitation).await,
                 );
@@ -296,7 +317,7 @@ impl QueueContext {
         spooled: SpooledMessage<'_>,
         route: &LocalRoute<'_>,
     ) -> DeliveryOutcome {
-        let SpooledMessage { store, delivery, entry, message } = spooled;
+        let SpooledMessage { store, delivery, entry, message, .. } = spooled;
         if route.relay.is_empty() {
             return DeliveryOutcome::Delivered(None);
         }
@@ -320,6 +341,15 @@ impl QueueContext {
             Err(error) => store_error_outcome(&error),
         }
     }
+}
+
+/// Appends a sentence to the tracking note of a successful delivery.
+fn with_note(outcome: DeliveryOutcome, sentence: Option<&str>) -> DeliveryOutcome {
+    let (DeliveryOutcome::Delivered(note), Some(sentence)) = (&outcome, sentence) else {
+        return outcome;
+    };
+    let note = note.as_deref().unwrap_or("into the mailbox.");
+    DeliveryOutcome::Delivered(Some(format!("{note} {sentence}")))
 }
 
 /// Combines the calendar results of one recipient, which may be a group, into a tracking note.

@@ -1,11 +1,14 @@
 //! One delivery attempt to the mail hosts of a domain.
 
+use std::sync::Arc;
+
 use posthouse_directory::RelayDkim;
 use posthouse_filter::auth_results;
 
 use super::{
     QueueContext,
     client::ClientError,
+    list_delivery::ListPost,
     mx_lookup::{Candidate, Candidates},
     recipient_status::RecipientStatuses,
     relay::RelayTarget,
@@ -137,6 +140,8 @@ impl QueueContext {
     /// Tries the domain's hosts in order and records the result for each recipient.
     pub(super) async fn deliver_remote(&self, job: &DomainDelivery<'_>) {
         let mut statuses = RecipientStatuses::new(job.states.len());
+        let share = self.acquire_list_share(&job.active.entry.envelope.sender, job.domain);
+        let Some(_share) = self.stop.run_until_cancelled(share).await else { return };
         let rest = self.try_domain(job, &mut statuses).await;
         statuses.decide_remaining(&rest);
         job.record_decided(&mut statuses).await;
@@ -179,16 +184,22 @@ impl QueueContext {
         }
         // The message is loaded only now, because many deliveries may have been waiting for a
         // permit.
-        match job.active.message().await {
+        match job.active.message_for(job.domain).await {
             Ok(message) => {
                 let message = strip_delivery_fields(&message.0);
                 let dkim = relay.as_ref().map_or(RelayDkim::Both, |relay| relay.dkim);
+                let post = match self.list_post(sender, message, dkim).await {
+                    Ok(post) => post,
+                    Err(outcome) => return outcome,
+                };
+                // Each copy of a post is signed when it is complete.
+                let dkim = if post.is_some() { RelayDkim::None } else { dkim };
                 let signatures = self.dkim_signatures(message, sender, dkim).await;
                 // Internal header fields must not leave this server.
                 let own = auth_results::strip_internal(message);
                 let message = [signatures.as_bytes(), own.as_deref().unwrap_or(message)].concat();
                 let attempt = Attempt::new(self, &hosts, relay.as_ref());
-                self.try_hosts(attempt, job, &message, statuses).await
+                self.try_hosts(attempt, job, (&message, post.as_ref()), statuses).await
             }
             Err(error) => error.into(),
         }
@@ -198,7 +209,7 @@ impl QueueContext {
         &self,
         mut attempt: Attempt<'_>,
         job: &DomainDelivery<'_>,
-        message: &[u8],
+        message: (&[u8], Option<&Arc<ListPost>>),
         statuses: &mut RecipientStatuses,
     ) -> DeliveryOutcome {
         while attempt.is_within_limits() {

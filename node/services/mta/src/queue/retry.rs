@@ -67,6 +67,22 @@ pub const RETRY_SCHEDULE: [Duration; 7] = [
     Duration::from_secs(4 * 3600),
 ];
 
+/// The configured bounds of the delays in [`RETRY_SCHEDULE`]. The maximum takes precedence.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RetryLimits {
+    pub(super) min: Duration,
+    pub(super) max: Duration,
+}
+
+impl RetryLimits {
+    #[cfg(test)]
+    pub(super) const NONE: Self = Self { min: Duration::ZERO, max: Duration::MAX };
+
+    fn apply(self, delay: Duration) -> Duration {
+        delay.max(self.min).min(self.max)
+    }
+}
+
 /// The delays between attempts while a part of the cluster is unreachable. The last delay repeats.
 const SHORT_RETRY_SCHEDULE: [Duration; 4] = [
     Duration::from_secs(3),
@@ -88,21 +104,22 @@ fn scheduled_delay(schedule: &'static [Duration], attempts: u32) -> Duration {
 impl DeliveryOutcome {
     /// Returns the sum of the delays of `attempts` attempts with this result. It measures how long
     /// delivery has been retried without relying on a clock.
-    pub(super) fn total_retry_time(&self, attempts: u32) -> Duration {
+    pub(super) fn total_retry_time(&self, attempts: u32, limits: RetryLimits) -> Duration {
+        let limited = RETRY_SCHEDULE.map(|delay| limits.apply(delay));
         let schedule = match self {
             Self::StoreUnavailable(_) => &SHORT_RETRY_SCHEDULE[..],
-            _ => &RETRY_SCHEDULE[..],
+            _ => &limited[..],
         };
         let begin: Duration = schedule.iter().take(attempts as usize).sum();
         let more = attempts.saturating_sub(schedule.len() as u32);
-        begin.saturating_add(scheduled_delay(schedule, u32::MAX).saturating_mul(more))
+        begin.saturating_add(schedule.last().copied().unwrap_or_default().saturating_mul(more))
     }
 }
 
 /// Returns the delay before the next attempt, with jitter, after `attempts` failed attempts (at
 /// least 1).
-pub(crate) fn retry_delay(attempts: u32, random: &dyn Random) -> Duration {
-    let base = scheduled_delay(&RETRY_SCHEDULE, attempts);
+pub(super) fn retry_delay(attempts: u32, limits: RetryLimits, random: &dyn Random) -> Duration {
+    let base = limits.apply(scheduled_delay(&RETRY_SCHEDULE, attempts));
     // The jitter ranges from 80% to 120%.
     let percent = 80 + (random.u64() % 41) as u32;
     base * percent / 100
@@ -132,12 +149,27 @@ mod tests {
             (0, 20, 60),
         ] {
             assert_eq!(
-                retry_delay(attempts, &Fixed(random)),
+                retry_delay(attempts, RetryLimits::NONE, &Fixed(random)),
                 Duration::from_secs(seconds),
                 "{attempts}"
             );
         }
-        assert!(retry_delay(100, &Fixed(40)) < posthouse_store::SpoolEntry::MAX_RETRY_DELAY);
+        assert!(
+            retry_delay(100, RetryLimits::NONE, &Fixed(40))
+                < posthouse_store::SpoolEntry::MAX_RETRY_DELAY
+        );
+    }
+
+    #[test]
+    fn configured_limits_bound_the_delays_and_the_time_that_counts_towards_expiry() {
+        let minutes = |count: u64| Duration::from_secs(count * 60);
+        let deferred = DeliveryOutcome::Deferred(DeliveryFailure::local("4.2.0", "later"));
+        for (min, max, first, last, total) in [(10, 20, 10, 20, 135), (60, 30, 30, 30, 240)] {
+            let limits = RetryLimits { min: minutes(min), max: minutes(max) };
+            assert_eq!(retry_delay(1, limits, &Fixed(20)), minutes(first));
+            assert_eq!(retry_delay(9, limits, &Fixed(20)), minutes(last));
+            assert_eq!(deferred.total_retry_time(8, limits), minutes(total));
+        }
     }
 
     #[test]
@@ -150,13 +182,13 @@ mod tests {
             (DeliveryOutcome::StoreUnavailable(failure()), 5, 3 + 10 + 20 + 45 + 45),
         ] {
             assert_eq!(
-                outcome.total_retry_time(attempts),
+                outcome.total_retry_time(attempts, RetryLimits::NONE),
                 Duration::from_secs(seconds),
                 "{attempts}"
             );
         }
         assert!(
-            DeliveryOutcome::Deferred(failure()).total_retry_time(u32::MAX)
+            DeliveryOutcome::Deferred(failure()).total_retry_time(u32::MAX, RetryLimits::NONE)
                 > Duration::from_secs(1 << 40)
         );
     }

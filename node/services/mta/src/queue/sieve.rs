@@ -32,6 +32,7 @@ use self::{
 use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
     folder_selector::FolderSelector,
+    notices::Text,
     tracking::{EventKind, TrackingEvent},
 };
 
@@ -89,8 +90,10 @@ impl QueueContext {
         let reply_id = incoming.derive_id("reply id").0;
         let is_internal = self.is_internal(incoming, account.domain);
         let run = move || {
+            // Scripts see the subject as it was sent, so that a subject tag breaks no rule.
+            let untagged = posthouse_filter::subject_tag::restore(&message.0);
             let mail = SieveInput {
-                message: &message.0,
+                message: untagged.as_deref().unwrap_or(&message.0),
                 sender: &envelope.sender,
                 recipient: &rcpt,
                 envelope_id: envelope.envelope_id.as_deref(),
@@ -112,9 +115,7 @@ impl QueueContext {
                     .await
             }
             Ok(Err(error)) | Err(error) => {
-                let summary = "Your mail rules failed with the following error, so incoming \
-                    messages stay in your Inbox:";
-                self.notify_script_errors(incoming, &primary, summary, &[error]).await;
+                self.notify_script_errors(incoming, &primary, Text::RulesFailed, &[error]).await;
                 let text = "The mailbox's mail rules failed and were not applied.";
                 self.track(incoming, EventKind::Sorted, false, text);
                 Ok(incoming.default_placement(default_folder))

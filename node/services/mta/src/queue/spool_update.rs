@@ -14,10 +14,12 @@ use super::{
     QueueContext,
     active::{ActiveEntry, LoadError},
     bounce::{EntryUpdate, QueueLifetime},
+    retry::RetryLimits,
 };
 use crate::{
     mailboxes::{create_mailboxes, parse_remote},
-    message::{DsnRecipient, DsnSpec, build_dsn},
+    message::{DsnAction, DsnRecipient, DsnSpec, build_dsn},
+    notices::Catalogue,
 };
 
 /// The delay before a request to the store is retried.
@@ -44,6 +46,7 @@ impl ActiveEntry<'_> {
         for route in [DsnRoute::Mailbox, DsnRoute::Spool, DsnRoute::Nowhere] {
             let report = self.build_report(route, &update.dsn_recipients, &original);
             self.context.create_dsn_mailboxes(report.as_ref()).await;
+            let has_report = report.is_some();
             let request = Request::SpoolUpdate {
                 id: self.entry.id,
                 outcomes: update.outcomes.clone(),
@@ -51,6 +54,7 @@ impl ActiveEntry<'_> {
                 dsn: report.map(Box::new),
             };
             match self.context.request_until_answered(self.store, request).await {
+                Some(Response::Done) if has_report => return count_dsn(&update.dsn_recipients),
                 // `NotFound` means that an administrator has removed the entry.
                 Some(Response::Done | Response::Refused(Refusal::NotFound)) | None => return,
                 // The sender's mailbox is being moved to another store, so the next DSN route is
@@ -94,9 +98,10 @@ impl ActiveEntry<'_> {
         let bytes = build_dsn(&DsnSpec {
             host: &context.host,
             to: sender,
+            texts: &Catalogue::for_address(&context.directory, sender),
             envelope_id: entry.envelope.envelope_id.as_deref(),
             arrival: entry.accepted,
-            expires: entry.accepted.after(context.queue_lifetime().max_age),
+            expires: context.queue_lifetime().retry_until(entry.accepted, context.env.clock.now()),
             at: context.env.clock.now(),
             id: &id,
             return_full: entry.envelope.return_full,
@@ -136,12 +141,27 @@ impl ActiveEntry<'_> {
     }
 }
 
+/// Counts a DSN under the most severe action that it reports.
+fn count_dsn(recipients: &[DsnRecipient]) {
+    let kind = match recipients.iter().map(|recipient| recipient.action).min() {
+        Some(DsnAction::Failed) => "failure",
+        Some(DsnAction::Delayed) => "delay",
+        Some(DsnAction::Relayed | DsnAction::Delivered) | None => "success",
+    };
+    metrics::counter!("posthouse_smtp_dsn_total", "kind" => kind).increment(1);
+}
+
 impl QueueContext {
     pub(super) fn queue_lifetime(&self) -> QueueLifetime {
         let hours = |key| Duration::from_secs(self.directory.integer(key).saturating_mul(3600));
+        let minutes = |key| Duration::from_secs(self.directory.integer(key).saturating_mul(60));
         QueueLifetime {
             delay_warning: hours(key::DELAY_WARNING_HOURS),
             max_age: hours(key::QUEUE_LIFETIME_HOURS),
+            retry: RetryLimits {
+                min: minutes(key::QUEUE_MIN_RETRY_MINUTES),
+                max: minutes(key::QUEUE_MAX_RETRY_MINUTES),
+            },
         }
     }
 

@@ -1,6 +1,6 @@
 //! Runs mail transactions with a next hop over one connection.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
 use parking_lot::Mutex;
 use posthouse_mime::Header;
@@ -11,6 +11,7 @@ use super::{
     active::ActiveEntry,
     client::{ClientError, SmtpClient, notify_parameter},
     destinations::ConnectionPermit,
+    list_delivery::ListPost,
     recipient_status::RecipientStatuses,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
@@ -31,6 +32,24 @@ pub(super) struct DomainDelivery<'a> {
 }
 
 impl DomainDelivery<'_> {
+    /// Returns the envelope sender and the dot-stuffed copy of a post for the member in `batch`.
+    async fn member_copy(
+        &self,
+        post: &Arc<ListPost>,
+        batch: &[usize],
+        message: &[u8],
+    ) -> Result<(String, Vec<u8>), DeliveryFailure> {
+        let failure = |text: String| DeliveryFailure::local("4.3.0", text);
+        let state = batch.first().and_then(|at| self.states.get(*at));
+        let to = state.ok_or_else(|| failure("the batch is empty".into()))?.recipient.clone();
+        let (post, message) = (post.clone(), message.to_vec());
+        let build = move || {
+            let (sender, copy) = post.copy_for(&to, &message);
+            (sender, dot_stuff(&copy))
+        };
+        self.active.context.env.blocking(build).await.map_err(failure)
+    }
+
     /// Records the results that were decided since the last call.
     pub(super) async fn record_decided(&self, statuses: &mut RecipientStatuses) {
         if statuses.all_decided() {
@@ -45,12 +64,12 @@ impl DomainDelivery<'_> {
 }
 
 /// Tries all pending recipients over one connection. An error means that the session ended before
-/// all of them were tried.
+/// all of them were tried. Each recipient of a mailing list's `post` gets a separate transaction.
 pub(super) async fn run_transactions(
     mut client: SmtpClient,
     host: &str,
     job: &DomainDelivery<'_>,
-    message: &[u8],
+    (message, post): (&[u8], Option<&Arc<ListPost>>),
     statuses: &mut RecipientStatuses,
 ) -> Result<(), DeliveryFailure> {
     let message = strip_delivery_fields(message);
@@ -62,18 +81,26 @@ pub(super) async fn run_transactions(
     pending.retain(|at| statuses.awaits_reply(*at));
     while !pending.is_empty() && job.active.may_continue() {
         let batch_size = if accepted > 0 { accepted.min(MAX_RECIPIENTS) } else { MAX_RECIPIENTS };
+        let batch_size = if post.is_some() { 1 } else { batch_size };
         accepted = 0;
         let batch: Vec<usize> = pending.drain(..pending.len().min(batch_size)).collect();
+        let copy = match post {
+            Some(post) => Some(job.member_copy(post, &batch, message).await?),
+            None => None,
+        };
+        let (sender, text) = copy.as_ref().map_or((&job.sender, &text), |copy| (&copy.0, &copy.1));
+        let size = copy.as_ref().map_or(requirements.size, |copy| copy.1.len() as u64);
         let (client, remaining) = (&mut client, &mut pending);
         let mut transaction = ClientTransaction {
             client,
             host,
             job,
-            requirements: &requirements,
+            sender,
+            requirements: &Requirements { size, ..requirements },
             statuses,
             remaining,
         };
-        let result = transaction.run(&batch, &text).await;
+        let result = transaction.run(&batch, text).await;
         // The results are recorded first, because an acceptance by the next hop must not be lost.
         job.record_decided(statuses).await;
         if let Err(error) = result {
@@ -141,6 +168,7 @@ struct ClientTransaction<'a> {
     client: &'a mut SmtpClient,
     host: &'a str,
     job: &'a DomainDelivery<'a>,
+    sender: &'a str,
     requirements: &'a Requirements,
     statuses: &'a mut RecipientStatuses,
     /// The recipients that are left for a later transaction.
@@ -312,7 +340,7 @@ impl ClientTransaction<'_> {
 
     fn mail(&self, batch: &[usize]) -> String {
         let (envelope, extensions) = (&self.job.active.entry.envelope, &self.client.extensions);
-        let mut line = format!("MAIL FROM:<{}>", self.job.sender);
+        let mut line = format!("MAIL FROM:<{}>", self.sender);
         if extensions.size.is_some() {
             line.push_str(&format!(" SIZE={}", self.requirements.size));
         }

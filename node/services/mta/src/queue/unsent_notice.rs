@@ -7,7 +7,10 @@ use posthouse_store::{LocalRecipient, OutgoingMessage, Request, Submission};
 use serde_json::Value;
 
 use super::delivery_id::derive_id;
-use crate::message::{Notification, date_time};
+use crate::{
+    message::{Notification, date_time},
+    notices::{Catalogue, Text},
+};
 
 /// The reason why a scheduled message is not sent.
 #[derive(Clone, Copy, Debug)]
@@ -20,24 +23,10 @@ pub enum UnsentReason {
 
 impl UnsentReason {
     /// Returns the subject and the explanation of the notice.
-    fn texts(self) -> (&'static str, &'static str) {
+    fn texts(self) -> (Text, Text) {
         match self {
-            Self::NotPermitted => (
-                "A scheduled message was not sent",
-                "Your scheduled message was not sent to any recipient. At the scheduled time your \
-                 account was disabled or locked for sending, or you were no longer allowed to use \
-                 the sender address.\n\n\
-                 The message is still in your Sent folder. Contact your administrator, then send \
-                 it again.",
-            ),
-            Self::NotRestored => (
-                "A scheduled message may not have been sent",
-                "The server was restored from a backup that was made before your scheduled message \
-                 was due. The server cannot tell whether the message was sent, and does not send \
-                 it again.\n\n\
-                 The message is still in your Sent folder. Send it again if the recipients have \
-                 not received it.",
-            ),
+            Self::NotPermitted => (Text::NotPermittedSubject, Text::NotPermitted),
+            Self::NotRestored => (Text::NotRestoredSubject, Text::NotRestored),
         }
     }
 }
@@ -57,7 +46,9 @@ pub fn unsent_notice(
     let own = directory.addresses_of(AccountId(held.owner.0)).into_iter().next();
     let to = own.unwrap_or_else(|| held.sender.clone());
     let (subject, explanation) = reason.texts();
-    let text = format!("{explanation}\n\n{}", describe(held));
+    let texts = Catalogue::for_account(directory, AccountId(held.owner.0));
+    let subject = texts.get(subject);
+    let text = format!("{}\n\n{}", texts.get(explanation), describe(held, &texts));
     let notice =
         Notification { host, id: delivery.0, at, from: &from, to: &to, subject, text: &text };
     let OutgoingMessage { envelope, message, .. } =
@@ -67,13 +58,17 @@ pub fn unsent_notice(
 }
 
 /// Lists the details by which the user recognises the message, one per line.
-fn describe(held: &Submission) -> String {
+fn describe(held: &Submission, texts: &Catalogue) -> String {
     let note: Value = serde_json::from_str(&held.note).unwrap_or_default();
     let recipients = note["envelope"]["rcptTo"].as_array().into_iter().flatten();
-    let recipients = recipients.filter_map(|one| Some(("Recipient", one["email"].as_str()?)));
+    let recipients =
+        recipients.filter_map(|one| Some((Text::LabelRecipient, one["email"].as_str()?)));
     let send_at = date_time(held.send_at);
-    let subject = note["subject"].as_str().map(|subject| ("Subject", subject));
-    let details = [("Scheduled for", send_at.as_str()), ("Sender", held.sender.as_str())];
+    let subject = note["subject"].as_str().map(|subject| (Text::LabelSubject, subject));
+    let details =
+        [(Text::LabelScheduledFor, send_at.as_str()), (Text::LabelSender, held.sender.as_str())];
     let details = subject.into_iter().chain(details).chain(recipients);
-    details.map(|(name, value)| format!("{name}: {}\n", value.replace('\n', " "))).collect()
+    details
+        .map(|(label, value)| format!("{}: {}\n", texts.get(label), value.replace('\n', " ")))
+        .collect()
 }

@@ -11,7 +11,7 @@ use super::{DailyCount, EventKind, TrackingEvent, TrackingQuery};
 
 /// The retention period of events, in milliseconds.
 const EVENT_RETENTION_MS: u64 = 30 * DAY;
-/// The retention period of daily totals and received reports, in days.
+/// The retention period of daily totals, received reports and the last use of rules, in days.
 const STATS_RETENTION_DAYS: u64 = 400;
 const DAY: u64 = 24 * 3600 * 1000;
 /// Maximum number of stored events.
@@ -34,6 +34,7 @@ const SCHEMA: &str = "
     ) without rowid;
     create table if not exists words (sequence integer primary key, id text not null unique, lessons text not null);
     create table if not exists report (sender text, id text, at integer not null, rows text not null, primary key (sender, id)) without rowid;
+    create table if not exists rule_use (name text primary key, at integer not null) without rowid;
 ";
 
 /// Selects the message ids of the events in the period ?1 to ?2 whose JSON contains ?3 and ?4. The
@@ -146,6 +147,25 @@ impl TrackingDb {
         let old = transaction.last_insert_rowid() - MAX_TOKEN_SETS;
         transaction.execute("delete from words where sequence <= ?", [old])?;
         transaction.commit()
+    }
+
+    pub(super) fn write_rule_use(&mut self, all: &[(String, u64)]) -> Result<()> {
+        let Some((_, now)) = all.last() else { return Ok(()) };
+        let transaction = self.0.transaction()?;
+        for (name, at) in all {
+            let sql = "insert or replace into rule_use (name, at) values (?, ?)";
+            transaction.prepare_cached(sql)?.execute(params![name, to_i64(*at)])?;
+        }
+        let old = to_i64(now.saturating_sub(STATS_RETENTION_DAYS * DAY));
+        transaction.execute("delete from rule_use where at < ?", [old])?;
+        transaction.commit()
+    }
+
+    pub(super) fn rule_use(&self) -> Result<Vec<(String, u64)>> {
+        let mut statement = self.0.prepare_cached("select name, at from rule_use order by name")?;
+        let rows = statement
+            .query_map([], |row| Ok((row.get(0)?, row.get::<_, i64>(1)?.unsigned_abs())))?;
+        rows.collect()
     }
 
     pub(super) fn tokens(&self, id: &str) -> Result<Vec<TrainingSample>> {

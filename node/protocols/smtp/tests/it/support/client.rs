@@ -36,6 +36,15 @@ impl Client {
         client
     }
 
+    /// Connects as a proxy for the client at `source`, and does not read the greeting.
+    pub async fn connect_proxied(address: SocketAddr, source: [u8; 4]) -> Self {
+        let stream: Box<dyn Stream> = Box::new(TcpStream::connect(address).await.unwrap());
+        let mut client = Self { stream: Some(stream), buffer: Vec::new() };
+        let start = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c";
+        client.send(&[&start[..], &source, &[127, 0, 0, 1, 200, 0, 0, 25]].concat()).await;
+        client
+    }
+
     pub async fn connect_tls(address: SocketAddr) -> Self {
         let stream: Box<dyn Stream> = Box::new(TcpStream::connect(address).await.unwrap());
         let mut client = Self { stream: Some(stream), buffer: Vec::new() };

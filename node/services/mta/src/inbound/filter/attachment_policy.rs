@@ -1,14 +1,18 @@
 //! The attachment policy, and the filtering of mail from local users and devices.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
 
 use posthouse_cluster::Environment;
 use posthouse_directory::{DeliveryTarget, UnreadableDocument, key};
 use posthouse_filter::{
-    attachments::{self, Attachment, AttachmentKind},
-    rules::{ActiveMailRules, Decision, RuleInput},
+    attachments::{self, Attachment, AttachmentKind, Removal},
+    rules::{ActiveMailRules, AttachmentRules, Decision, RuleInput},
     scan::{ScanRequest, ScanResult},
-    spam_score::RuleHit,
+    spam_score::{Points, RuleHit},
     verdict::{DecidedBy, FilterAction, Verdict},
 };
 use posthouse_mime::Header;
@@ -22,7 +26,7 @@ use crate::{
 /// The configured action for each attachment type, and the exemptions.
 pub(super) struct AttachmentPolicy {
     /// Types that are not listed are allowed.
-    actions: BTreeMap<AttachmentKind, FilterAction>,
+    actions: BTreeMap<AttachmentKind, Decision>,
     /// The addresses and domains that are exempt from the policy.
     exempt: Vec<String>,
     /// All recipients are exempt from the policy.
@@ -36,9 +40,13 @@ pub(super) struct AttachmentVerdict {
     pub(super) worst: Option<(FilterAction, String)>,
     /// The score entries for attachments that are allowed.
     pub(super) reasons: Vec<RuleHit>,
+    /// The parts that are replaced with a notice.
+    pub(super) removals: Vec<Removal>,
+    /// The names of the mail rules that apply to an attachment.
+    pub(super) rules: BTreeSet<String>,
 }
 
-/// Returns false if the header shows that the message is a single text part and not a file.
+/// Returns false if the message is a single text part that is not a file and contains none.
 fn may_have_attachments(message: &[u8]) -> bool {
     let header = Header::parse(message);
     let plain = |field| {
@@ -46,17 +54,26 @@ fn may_have_attachments(message: &[u8]) -> bool {
         (kind.starts_with("text/plain") || kind.starts_with("text/html")) && !kind.contains("name")
     };
     let named = header.all("Content-Disposition").next().is_some();
-    named || !header.all("Content-Type").all(plain)
+    named
+        || !header.all("Content-Type").all(plain)
+        || attachments::may_have_uuencoded_files(message)
 }
 
 /// Lists the attachments on a blocking thread, because a small archive can expand to a large size.
-pub(super) async fn unpack(env: &Environment, message: &Arc<Vec<u8>>) -> Vec<Attachment> {
+/// Harmless files are listed only if `all` is true.
+pub(super) async fn unpack(
+    env: &Environment,
+    message: &Arc<Vec<u8>>,
+    all: bool,
+) -> Vec<Attachment> {
     if !may_have_attachments(message) {
         return Vec::new();
     }
     let message = message.clone();
-    let unchecked = |_| vec![Attachment { name: String::new(), kind: AttachmentKind::Unchecked }];
-    env.blocking(move || attachments::inspect(&message)).await.unwrap_or_else(unchecked)
+    let unchecked =
+        |_| vec![Attachment { kind: AttachmentKind::Unchecked, ..Attachment::default() }];
+    let inspect = if all { attachments::inspect_all } else { attachments::inspect };
+    env.blocking(move || inspect(&message)).await.unwrap_or_else(unchecked)
 }
 
 impl AttachmentPolicy {
@@ -75,39 +92,100 @@ impl AttachmentPolicy {
         self.recipients_exempt || self.exempt.iter().any(matches_sender)
     }
 
-    /// Applies the policy to the attachments. A mail rule for an attachment type overrides the
-    /// setting for that type.
+    /// Applies the policy to the attachments, except for those in the parts that are `removed`
+    /// already.
     pub(super) fn decide(
         &self,
-        found: Vec<Attachment>,
+        found: &[Attachment],
         rules: &ActiveMailRules,
         seen: &RuleInput<'_>,
+        removed: Vec<Removal>,
     ) -> AttachmentVerdict {
-        let first: BTreeMap<AttachmentKind, String> =
-            found.into_iter().rev().map(|file| (file.kind, file.name)).collect();
-        let mut files = AttachmentVerdict::default();
-        for (kind, name) in first {
-            let rule =
-                rules.rule_for_attachment(seen, kind).map(|rule| (rule.decision, rule.points));
-            let (action, points) = match (rule, self.actions.get(&kind)) {
-                (None, None) | (Some((Decision::Accept, _)), _) => continue,
-                (None, Some(action)) => (*action, 0),
-                (Some((Decision::Score, points)), _) => (FilterAction::Accept, points),
-                (Some((Decision::Junk, _)), _) => (FilterAction::Junk, 0),
-                (Some((Decision::Reject, _)), _) => (FilterAction::Reject, 0),
-            };
-            if action == FilterAction::Accept {
-                let text = format!("The message has the attachment {name:?} ({}).", kind.as_str());
-                files.reasons.push(RuleHit::custom(
-                    format!("attachment-{}", kind.as_str()),
-                    points,
-                    text,
-                ));
-            } else {
-                files.worst = files.worst.max(Some((action, name)));
-            }
+        let mut verdict = AttachmentVerdict { removals: removed, ..AttachmentVerdict::default() };
+        if found.is_empty() {
+            return verdict;
         }
-        files
+        let rules = rules.attachment_rules(seen);
+        let applied =
+            found.iter().flat_map(|file| [rules.for_name_or_type(file), rules.for_kind(file)]);
+        verdict.rules = applied.flatten().map(|rule| rule.name.clone()).collect();
+        let actions = found.iter().flat_map(|file| self.actions_for(file, &rules));
+        // Removals come first, because a removed part needs no other action.
+        let (removals, others): (Vec<_>, Vec<_>) = actions
+            .partition(|action| action.decision == Decision::Remove && action.file.part.is_some());
+        removals.into_iter().chain(others).for_each(|action| verdict.apply(action));
+        verdict
+    }
+
+    /// Returns the action for the name or type of a file and the action for its class. A mail rule
+    /// for a class overrides the setting for that class.
+    fn actions_for<'a>(
+        &self,
+        file: &'a Attachment,
+        rules: &AttachmentRules<'_>,
+    ) -> impl Iterator<Item = FileAction<'a>> + use<'a> {
+        let by_name = rules.for_name_or_type(file).map(|rule| FileAction {
+            file,
+            decision: rule.decision,
+            points: rule.points,
+            source: rule.name.clone(),
+        });
+        let by_rule = rules.for_kind(file).map(|rule| (rule.decision, rule.points));
+        let by_setting = self.actions.get(&file.kind).map(|decision| (*decision, 0));
+        let by_kind = by_rule.or(by_setting).map(|(decision, points)| {
+            let source = format!("attachment-{}", file.kind.as_str());
+            FileAction { file, decision, points, source }
+        });
+        by_name.into_iter().chain(by_kind)
+    }
+}
+
+/// The action that a rule or a setting specifies for one file.
+struct FileAction<'a> {
+    file: &'a Attachment,
+    decision: Decision,
+    points: Points,
+    /// The name of the rule or of the class.
+    source: String,
+}
+
+impl AttachmentVerdict {
+    fn apply(&mut self, FileAction { file, decision, points, source }: FileAction<'_>) {
+        let encloses = |removal: &Removal| {
+            file.part.as_ref().is_some_and(|part| removal.part.contains(&part.start))
+        };
+        if self.removals.iter().any(encloses) {
+            return;
+        }
+        let name = &file.name;
+        let action = match (decision, &file.part) {
+            (Decision::Accept, _) => return,
+            (Decision::Score, _) => {
+                let text =
+                    format!("The message has the attachment {name:?} ({}).", file.kind.as_str());
+                return self.add_reason(RuleHit::custom(source, points, text));
+            }
+            (Decision::Remove, Some(part)) => {
+                let notice =
+                    format!("The attachment {name:?} was removed because its type is not allowed.");
+                self.removals.push(Removal { part: part.clone(), notice });
+                let text = format!("The attachment {name:?} was removed ({source}).");
+                return self.add_reason(RuleHit::custom("attachment-removed", 0, text));
+            }
+            (Decision::Junk, _) => FilterAction::Junk,
+            (Decision::Hold, _) => FilterAction::Hold,
+            (Decision::Reject, _) | (Decision::Remove, None) => FilterAction::Reject,
+        };
+        if self.worst.as_ref().is_none_or(|(worst, _)| action > *worst) {
+            self.worst = Some((action, name.clone()));
+        }
+    }
+
+    /// Each rule counts once, however many files match it.
+    fn add_reason(&mut self, reason: RuleHit) {
+        if self.reasons.iter().all(|other| other.name != reason.name) {
+            self.reasons.push(reason);
+        }
     }
 }
 
@@ -115,9 +193,11 @@ impl Mta {
     /// Returns the attachment policy for inbound mail.
     pub(super) fn attachment_policy(&self, transaction: &Transaction) -> AttachmentPolicy {
         let action = |(kind, name)| match self.directory.text(name).as_str() {
-            "refuse" => (kind, FilterAction::Reject),
-            "junk" => (kind, FilterAction::Junk),
-            _ => (kind, FilterAction::Accept),
+            "refuse" => (kind, Decision::Reject),
+            "hold" => (kind, Decision::Hold),
+            "remove" => (kind, Decision::Remove),
+            "junk" => (kind, Decision::Junk),
+            _ => (kind, Decision::Score),
         };
         let actions = [
             (AttachmentKind::Executable, key::ATTACHMENTS_EXECUTABLES),
@@ -155,7 +235,7 @@ impl Mta {
         message: &Arc<Vec<u8>>,
     ) -> Result<Option<FilterResult>, UnreadableDocument> {
         let scanners = self.scanner_config();
-        if scanners.addresses.is_empty() && !may_have_attachments(message) {
+        if scanners.is_empty() && !may_have_attachments(message) {
             return Ok(None);
         }
         let own = user.map(|user| DeliveryTarget::Mailbox(user.account));
@@ -170,13 +250,16 @@ impl Mta {
         let is_device = user.is_none() && !self.is_trusted_relay(peer.address);
         let checks = !is_device && self.directory.flag(key::ATTACHMENTS_CHECK_SENT);
         policy.actions.retain(|kind, action| {
-            checks && *kind == AttachmentKind::Executable && *action == FilterAction::Reject
+            let blocks = matches!(action, Decision::Reject | Decision::Hold | Decision::Remove);
+            // Users are told at once, instead of having their mail held or changed.
+            *action = Decision::Reject;
+            checks && *kind == AttachmentKind::Executable && blocks
         });
         let is_exempt = policy.recipients_exempt || policy.exempt.iter().any(|entry| is_in(entry));
         let found = async {
             match is_exempt || policy.actions.is_empty() && rules.is_empty() {
                 true => Vec::new(),
-                false => unpack(&self.env, message).await,
+                false => unpack(&self.env, message, rules.tests_file_names_or_types()).await,
             }
         };
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
@@ -193,7 +276,11 @@ impl Mta {
         };
         let (found, scanned) = tokio::join!(found, scanners.scan(&self.filter, &request));
         let input = RuleInput::new(message, client, &sender, &recipients);
-        Ok(outbound_result(policy.decide(found, &rules, &input), scanned, client, user))
+        let attachments = policy.decide(&found, &rules, &input, Vec::new());
+        if let Some(tracker) = &self.tracker {
+            tracker.record_rule_use(attachments.rules.iter(), self.env.clock.now());
+        }
+        Ok(outbound_result(attachments, scanned, client, user))
     }
 }
 
@@ -205,7 +292,7 @@ fn outbound_result(
     client: IpAddr,
     user: Option<&AuthenticatedUser>,
 ) -> Option<FilterResult> {
-    let AttachmentVerdict { worst, mut reasons } = attachments;
+    let AttachmentVerdict { worst, mut reasons, .. } = attachments;
     let (mut refused, mut scanner_unavailable) = (None, false);
     match worst {
         Some((FilterAction::Reject, name)) => refused = Some(DecidedBy::Attachment(name)),
@@ -244,5 +331,6 @@ fn outbound_result(
         verdict,
         scanner_unavailable,
         train_as_spam: None,
+        modified: None,
     })
 }

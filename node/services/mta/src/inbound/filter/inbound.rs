@@ -4,14 +4,16 @@ use std::{fmt::Write, net::IpAddr, sync::Arc, time::Duration};
 
 use hickory_resolver::TokioResolver;
 use posthouse_cluster::Environment;
-use posthouse_directory::{BayesTable, DomainId};
+use posthouse_directory::{BayesTable, DomainId, key, parse_hosts};
 use posthouse_filter::{
+    attachments::{self, Attachment, Removal},
     auth_results, bayes,
     bayes_training::salt,
+    dnsbl::DnsblKind,
     rules::{ActiveMailRules, RuleInput, SenderIdentity, SenderList},
     scan::{ScanRequest, ScanResult},
-    sender_auth::{ConnectionInfo, SenderAuth, authenticate},
-    spam_score::{self, RuleHit, ScoreInputs},
+    sender_auth::{AuthResult, ConnectionInfo, SenderAuth, authenticate},
+    spam_score::{self, RuleHit, ScoreInputs, ScoringConfig},
     verdict::{FilterAction, FilterResults, Thresholds, Verdict},
 };
 use posthouse_mime::Header;
@@ -19,8 +21,9 @@ use tokio::time::Instant;
 
 use super::{
     ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, not_scanned,
-    reject,
+    reject, reputation::is_in_domain,
 };
+use crate::inbound::Mta;
 
 /// The timeout for the DNS checks.
 pub(super) const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,6 +33,56 @@ const MAX_LINK_HOSTS: usize = 20;
 pub(super) const ALLOW_IGNORED: &str = "allow-list-ignored";
 const ALLOW_IGNORED_TEXT: &str = "The sender is on the allow list, but the entry was ignored \
                                   because SPF and DKIM do not authenticate the sender.";
+
+/// The rules that say nothing about mail from local users, which is not authenticated in DNS and
+/// whose header the server completes.
+const EXTERNAL_ONLY_RULES: [&str; 5] =
+    ["unproven", "helo-address", "helo-ours", "no-date", "no-id"];
+
+/// The rules that say nothing about a message whose sending server is unknown.
+const CLIENT_RULES: [&str; 3] = ["unproven", "helo-address", "helo-ours"];
+
+/// The optional treatments of external mail.
+pub(super) struct InboundOptions {
+    /// The action for mail that fails SPF.
+    spf_fail: Option<FilterAction>,
+    /// The partner domains that are exempt from the external mark, or `None` if nothing is marked.
+    unmarked_domains: Option<Vec<String>>,
+    removes_infected: bool,
+}
+
+impl Mta {
+    pub(super) fn inbound_options(&self) -> InboundOptions {
+        let partners =
+            || parse_hosts(&self.directory.text(key::FILTER_PARTNER_DOMAINS)).unwrap_or_default();
+        InboundOptions {
+            spf_fail: match self.directory.text(key::FILTER_SPF_FAIL).as_str() {
+                "junk" => Some(FilterAction::Junk),
+                "hold" => Some(FilterAction::Hold),
+                "refuse" => Some(FilterAction::Reject),
+                _ => None,
+            },
+            unmarked_domains: self.directory.flag(key::FILTER_MARK_EXTERNAL).then(partners),
+            removes_infected: self.directory.flag(key::ATTACHMENTS_REMOVE_INFECTED),
+        }
+    }
+}
+
+impl InboundOptions {
+    /// Forwarding breaks SPF, so a failure does not count if DKIM authenticates the author.
+    fn spf_action(&self, sender: &SenderAuth) -> Option<FilterAction> {
+        self.spf_fail.filter(|_| {
+            sender.spf.outcome == AuthResult::Fail && sender.authenticated_domain().is_none()
+        })
+    }
+
+    fn marks_as_external(&self, sender: &SenderAuth) -> bool {
+        let is_sender = |partner: &String| {
+            sender.authenticated_domain().is_some_and(|domain| is_in_domain(domain, partner))
+        };
+        self.unmarked_domains.as_ref().is_some_and(|partners| !partners.iter().any(is_sender))
+    }
+}
 
 /// The allow and block lists and the Bayes database of a recipient domain.
 #[derive(Default)]
@@ -45,6 +98,7 @@ pub(super) struct DomainPolicy {
 pub(super) struct InboundCheck {
     pub(super) filter: Arc<FilterState>,
     pub(super) env: Environment,
+    pub(super) tracker: Option<crate::tracking::MessageTracker>,
     /// The resolver. It is `None` if the sender cannot be identified, in which case the message
     /// gets no spam score.
     pub(super) dns: Option<TokioResolver>,
@@ -57,6 +111,7 @@ pub(super) struct InboundCheck {
     pub(super) authors: Vec<String>,
     pub(super) reputation: ScoreInputs,
     pub(super) thresholds: Thresholds,
+    pub(super) scoring: ScoringConfig,
     pub(super) ip_dnsbls: Vec<String>,
     pub(super) uri_dnsbls: Vec<String>,
     /// The global allow and block lists.
@@ -65,10 +120,13 @@ pub(super) struct InboundCheck {
     pub(super) rules: ActiveMailRules,
     pub(super) attachment_policy: attachment_policy::AttachmentPolicy,
     pub(super) scanner_config: ScannerConfig,
+    pub(super) options: InboundOptions,
     pub(super) external_filter: Option<ExternalFilter>,
     pub(super) hit_spam_trap: bool,
     /// All recipients are role addresses, such as postmaster, which must always be reachable.
     pub(super) only_role_recipients: bool,
+    /// The message comes from a provider's mailbox, so it can no longer be rejected.
+    pub(super) is_collected: bool,
 }
 
 /// A message and what the DNS checks found out about its sender.
@@ -96,20 +154,28 @@ impl InboundCheck {
             self.run_dns_checks(&connection, &message),
             self.external_score(&request),
             self.scanner_config.scan(&self.filter, &request),
-            attachment_policy::unpack(&self.env, &message),
+            attachment_policy::unpack(&self.env, &message, self.rules.tests_file_names_or_types()),
         );
+        let disinfection = match &scanned {
+            ScanResult::Infected(threat) if self.options.removes_infected => {
+                self.disinfect(&request, &message, threat).await
+            }
+            _ => None,
+        };
+        let scanned = if disinfection.is_some() { ScanResult::Clean } else { scanned };
+        let (infected, virus_removed) = disinfection.map(|one| (one.removals, one.reason)).unzip();
         let seen = RuleInput::new(&message, client, sender, &self.recipients);
         let (sender, reputation) = dns_results;
         let attachments =
-            match self.attachment_policy.is_exempt(sender.authenticated_domain(), &self.authors) {
-                true => attachment_policy::AttachmentVerdict::default(),
-                false => self.attachment_policy.decide(found, &self.rules, &seen),
-            };
+            self.check_attachments(&found, &sender, &seen, infected.unwrap_or_default());
+        let modified = (!attachments.removals.is_empty())
+            .then(|| attachments::remove(&message, &attachments.removals));
         let mut opinions = FilterResults {
-            reasons: rated.into_iter().chain(attachments.reasons).collect(),
+            reasons: rated.into_iter().chain(virus_removed).chain(attachments.reasons).collect(),
             mail_rules: self.rules.evaluate(&seen),
             attachment: attachments.worst,
             trapped: self.hit_spam_trap,
+            spf_action: self.options.spf_action(&sender),
             policy_override: sender.policy_override(
                 &Header::parse(&message),
                 &connection,
@@ -117,6 +183,10 @@ impl InboundCheck {
             ),
             ..FilterResults::default()
         };
+        if let Some(tracker) = &self.tracker {
+            let names = opinions.mail_rules.names().chain(&attachments.rules);
+            tracker.record_rule_use(names, self.env.clock.now());
+        }
         let scanner_unavailable = matches!(scanned, ScanResult::Deferred(_));
         match scanned {
             ScanResult::Infected(name) => opinions.virus = Some(name),
@@ -142,7 +212,24 @@ impl InboundCheck {
             }
             () => None,
         };
-        FilterResult { verdict, scanner_unavailable, fields, train_as_spam }
+        FilterResult { verdict, scanner_unavailable, fields, train_as_spam, modified }
+    }
+
+    fn check_attachments(
+        &self,
+        found: &[Attachment],
+        sender: &SenderAuth,
+        seen: &RuleInput<'_>,
+        infected: Vec<Removal>,
+    ) -> attachment_policy::AttachmentVerdict {
+        let is_exempt =
+            self.attachment_policy.is_exempt(sender.authenticated_domain(), &self.authors);
+        self.attachment_policy.decide(
+            if is_exempt { &[] } else { found },
+            &self.rules,
+            seen,
+            infected,
+        )
     }
 
     /// Returns the verdict for all recipient domains and the header fields that record it.
@@ -162,6 +249,9 @@ impl InboundCheck {
             let results = auth_results::format_fields(checked.connection, checked.sender);
             fields =
                 format!("{results}{}: {}\r\n{fields}", auth_results::CLIENT_FIELD, self.client);
+        }
+        if self.options.marks_as_external(checked.sender) {
+            let _ = write!(fields, "{}: yes\r\n", auth_results::EXTERNAL_FIELD);
         }
         for (policy, own) in verdicts {
             if let Some((id, name)) = &policy.domain
@@ -189,16 +279,13 @@ impl InboundCheck {
         checked: CheckedMessage<'_>,
         mut opinions: FilterResults,
     ) -> Verdict {
-        let CheckedMessage { message, connection, sender, reputation } = checked;
+        let sender = checked.sender;
         if self.dns.is_some() {
-            let table = policy.bayes.as_ref().zip(policy.domain.as_ref());
-            let bayes_probability = table.and_then(|(bayes, (domain, _))| {
-                bayes::spam_probability(bayes, &bayes::tokenize(message, &salt(*domain)))
-            });
-            let reputation = ScoreInputs { bayes_probability, ..reputation.clone() };
-            opinions
-                .reasons
-                .splice(..0, spam_score::evaluate(message, connection, sender, &reputation));
+            opinions.reasons.splice(..0, self.score(policy, checked));
+        } else if self.is_collected {
+            let mut hits = self.score(policy, checked);
+            hits.retain(|hit| !CLIENT_RULES.contains(&&*hit.name));
+            opinions.reasons.splice(..0, hits);
         }
         let who = SenderIdentity {
             client: self.client,
@@ -207,8 +294,10 @@ impl InboundCheck {
         };
         opinions.list_match = policy.senders.check(&who).or_else(|| self.senders.check(&who));
         let mut verdict = Verdict::decide(sender, opinions, &self.thresholds);
-        // A rejected sender must be able to reach postmaster (RFC 5321 §4.5.1).
-        if self.only_role_recipients && !reject::is_virus(&verdict) {
+        if self.is_collected {
+            verdict.action = verdict.action.min(FilterAction::Hold);
+        } else if self.only_role_recipients && !reject::is_virus(&verdict) {
+            // A rejected sender must be able to reach postmaster (RFC 5321 §4.5.1).
             verdict.action = FilterAction::Accept;
         }
         let is_ignored = |list: &SenderList| list.allows_only_if_authenticated(&who);
@@ -218,6 +307,29 @@ impl InboundCheck {
             verdict.reasons.push(RuleHit::custom(ALLOW_IGNORED, 0, ALLOW_IGNORED_TEXT));
         }
         verdict
+    }
+
+    /// Returns the scoring rules that match the message in one domain.
+    fn score(&self, policy: &DomainPolicy, checked: CheckedMessage<'_>) -> Vec<RuleHit> {
+        let CheckedMessage { message, connection, sender, reputation } = checked;
+        let table = policy.bayes.as_ref().zip(policy.domain.as_ref());
+        let bayes_probability = table.and_then(|(bayes, (domain, _))| {
+            bayes::spam_probability(bayes, message, &salt(*domain))
+        });
+        let reputation = ScoreInputs { bayes_probability, ..reputation.clone() };
+        let hits = spam_score::evaluate(message, connection, sender, &reputation);
+        self.scoring.apply(hits, &reputation.listings)
+    }
+
+    /// Returns the scoring rules that match the content of a message from a local user or device.
+    pub(super) fn content_score(&self, policy: &DomainPolicy, message: &[u8]) -> Vec<RuleHit> {
+        let Self { client, helo, host, sender, .. } = self;
+        let connection = &ConnectionInfo { client: *client, helo, host, sender };
+        let (sender, reputation) = (&SenderAuth::unknown(), &ScoreInputs::default());
+        let mut hits =
+            self.score(policy, CheckedMessage { message, connection, sender, reputation });
+        hits.retain(|hit| !EXTERNAL_ONLY_RULES.contains(&&*hit.name));
+        hits
     }
 
     async fn run_dns_checks(
@@ -239,8 +351,9 @@ impl InboundCheck {
         (
             sender,
             ScoreInputs {
-                dnsbl_hits: listed.len(),
-                uri_dnsbl_hits: links.len(),
+                dnsbl_hits: self.scoring.default_scored(&listed, DnsblKind::Addresses),
+                uri_dnsbl_hits: self.scoring.default_scored(&links, DnsblKind::Domains),
+                listings: [listed, links].concat(),
                 ..self.reputation.clone()
             },
         )

@@ -20,6 +20,7 @@ pub(super) fn rejection(result: &FilterResult) -> Option<Rejection> {
     }
     Some(match &verdict.decided_by {
         DecidedBy::DmarcPolicy(domain) => Rejection::new(Reply::DmarcRejected, domain.clone()),
+        DecidedBy::Spf(domain) => Rejection::new(Reply::SpfRejected, domain.clone()),
         DecidedBy::Virus(name) => Rejection::new(Reply::VirusFound, name.clone()),
         DecidedBy::Attachment(name) => Rejection::new(Reply::AttachmentBlocked, name.clone()),
         DecidedBy::SenderList | DecidedBy::Rule(_) => Reply::SenderBlocked.into(),

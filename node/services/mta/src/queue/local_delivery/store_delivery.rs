@@ -180,7 +180,7 @@ impl StoreDelivery<'_> {
             envelope: self.spooled.entry.envelope.clone(),
             local: local.flatten().cloned().collect(),
             relay: Vec::new(),
-            message: self.spooled.message.clone(),
+            message: self.spooled.unpacked.unwrap_or(self.spooled.message).clone(),
         }
     }
 

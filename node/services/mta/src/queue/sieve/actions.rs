@@ -8,7 +8,7 @@ use super::{
     environment::{SieveEnvironment, log_warnings},
     folders::parse_flags,
 };
-use crate::{queue::QueueContext, tracking::EventKind};
+use crate::{notices::Text, queue::QueueContext, tracking::EventKind};
 
 const JUNK: DeliveryFolder = DeliveryFolder::SpecialUse(FolderUse::Junk);
 
@@ -155,9 +155,9 @@ impl<'a> ActionRunner<'a> {
         if !self.environment.is_own_script {
             log_warnings(primary, warnings);
         } else if !warnings.is_empty() {
-            let summary = "Some actions of your mail rules could not be carried out. A message \
-                that cannot be filed or forwarded stays in your mailbox. The errors were:";
-            context.notify_script_errors(incoming, primary, summary, warnings).await;
+            context
+                .notify_script_errors(incoming, primary, Text::RuleActionsFailed, warnings)
+                .await;
         }
     }
 }

@@ -10,6 +10,7 @@ use posthouse_store::{
 use super::IncomingMessage;
 use crate::{
     message::{DEVICE_FIELD, Notification, strip_delivery_fields},
+    notices::{Catalogue, Text},
     queue::{QueueContext, delivery_id::derive_id},
 };
 
@@ -130,17 +131,14 @@ impl QueueContext {
         &self,
         incoming: &IncomingMessage<'_>,
         primary: &str,
-        summary: &str,
+        summary: Text,
         errors: &[String],
     ) {
         tracing::info!(target: "warning", user = primary, error = errors.join("; "), "the user's Sieve script failed");
         let now = self.env.clock.now();
-        let text = format!(
-            "{summary}\n\n    {}\n\n\
-             Open your rules in the webmail settings, or in the client that you use to edit \
-             them, correct them and save them again.",
-            errors.join("\n    ")
-        );
+        let texts = Catalogue::for_account(&self.directory, AccountId(incoming.mailbox.0));
+        let (summary, advice) = (texts.get(summary), texts.get(Text::RulesAdvice));
+        let text = format!("{summary}\n\n    {}\n\n{advice}", errors.join("\n    "));
         let script = active_script(&self.directory, incoming.mailbox.0).unwrap_or_default().text;
         let message = Notification {
             host: &self.host,
@@ -148,7 +146,7 @@ impl QueueContext {
             at: now,
             from: primary,
             to: primary,
-            subject: "Your mail rules could not be applied",
+            subject: texts.get(Text::RulesSubject),
             text: &text,
         }
         .build();

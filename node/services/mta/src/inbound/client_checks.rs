@@ -1,0 +1,115 @@
+//! Checks external SMTP clients and their envelope senders before a message is transferred.
+
+use std::{net::IpAddr, time::Duration};
+
+use hickory_resolver::proto::rr::{Name, RData, RecordType};
+use posthouse_directory::{key, name};
+use posthouse_net::dns::{DnsLookup, NextHops, Resolver, host_name};
+use posthouse_smtp_proto::{Address, Reply};
+use tokio::time::timeout;
+
+use super::Mta;
+use crate::{mailboxes::is_local, transaction::Transaction};
+
+/// The timeout for the DNS lookups of one check.
+const DNS_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum number of PTR names that are resolved for one client.
+const MAX_PTR_NAMES: usize = 10;
+
+impl Mta {
+    /// Returns the time for which the greeting to a client of the MX listener is delayed.
+    pub fn greeting_delay(&self, client: IpAddr) -> Option<Duration> {
+        let seconds = self.directory.integer(key::SMTP_GREETING_DELAY);
+        (seconds > 0 && !self.is_exempt_client(client)).then(|| Duration::from_secs(seconds))
+    }
+
+    /// Checks a client of the MX listener and its sender. The checks run at RCPT, so that message
+    /// tracking has the recipient and a rejected sender can still reach postmaster (RFC 5321
+    /// §4.5.1).
+    pub async fn check_client(
+        &self,
+        client: IpAddr,
+        transaction: &Transaction,
+        recipient: &Address,
+    ) -> Result<(), Reply> {
+        let has_passed = transaction.recipients.iter().any(|to| !name::is_role(to.address.local()));
+        if has_passed || name::is_role(recipient.local()) || self.is_exempt_client(client) {
+            return Ok(());
+        }
+        let limit = self.directory.integer(key::SMTP_CLIENT_MESSAGES_HOURLY);
+        if limit > 0 && self.client_messages.count(client, self.env.clock.monotonic()) >= limit {
+            return Err(Reply::ClientRateExceeded);
+        }
+        if let Some(sender) = transaction.sender() {
+            self.check_sender_domain(sender.domain()).await?;
+        }
+        self.check_reverse_dns(client).await
+    }
+
+    /// Counts an accepted message against the hourly limit of its client.
+    pub(super) fn count_client_message(&self, client: IpAddr) {
+        if self.directory.integer(key::SMTP_CLIENT_MESSAGES_HOURLY) > 0 {
+            self.client_messages.increment(client, self.env.clock.monotonic());
+        }
+    }
+
+    async fn check_sender_domain(&self, domain: &str) -> Result<(), Reply> {
+        let rejects_local = self.directory.flag(key::SMTP_REJECT_LOCAL_SENDER);
+        if rejects_local && is_local(&self.directory, domain) {
+            return Err(Reply::LocalSenderNeedsAuth);
+        }
+        let is_enabled = self.directory.flag(key::SMTP_REJECT_UNKNOWN_SENDER_DOMAIN);
+        let Some(resolver) = self.resolver.as_ref().filter(|_| is_enabled) else { return Ok(()) };
+        // A local domain need not be in public DNS, and an address literal names no domain.
+        if is_local(&self.directory, domain) || domain.starts_with('[') {
+            return Ok(());
+        }
+        match timeout(DNS_TIMEOUT, resolver.next_hops(domain, &self.host)).await {
+            Ok(NextHops::Hosts(_) | NextHops::Loop) => Ok(()),
+            Ok(NextHops::NoDomain) => Err(Reply::UnknownSenderDomain),
+            Ok(NextHops::NullMx) => Err(Reply::SenderHasNullMx),
+            Ok(NextHops::Unavailable(_)) | Err(_) => Err(Reply::SenderDomainUnavailable),
+        }
+    }
+
+    async fn check_reverse_dns(&self, client: IpAddr) -> Result<(), Reply> {
+        let mode = self.directory.text(key::SMTP_REVERSE_DNS);
+        let Some(resolver) = self.resolver.as_ref().filter(|_| mode != "off") else {
+            return Ok(());
+        };
+        let check = async {
+            let names = ptr_names(resolver, client).await?;
+            if mode == "confirmed" { confirm(resolver, &names, client).await } else { Ok(()) }
+        };
+        timeout(DNS_TIMEOUT, check).await.unwrap_or(Err(Reply::ReverseDnsUnavailable))
+    }
+}
+
+async fn ptr_names(resolver: &Resolver, client: IpAddr) -> Result<Vec<String>, Reply> {
+    let records = match resolver.lookup(&Name::from(client).to_ascii(), RecordType::PTR).await {
+        DnsLookup::Records(records) => records,
+        DnsLookup::NoRecords => Vec::new(),
+        DnsLookup::TempError(_) => return Err(Reply::ReverseDnsUnavailable),
+    };
+    let name = |record: &RData| match record {
+        RData::PTR(name) => Some(host_name(&name.0)),
+        _ => None,
+    };
+    let names: Vec<String> = records.iter().filter_map(name).take(MAX_PTR_NAMES).collect();
+    if names.is_empty() { Err(Reply::NoReverseDns) } else { Ok(names) }
+}
+
+/// Checks that one of the names resolves to the client's address (RFC 8601 §3).
+async fn confirm(resolver: &Resolver, names: &[String], client: IpAddr) -> Result<(), Reply> {
+    let kind = if client.is_ipv4() { RecordType::A } else { RecordType::AAAA };
+    let is_client = |record: &RData| record.ip_addr() == Some(client);
+    let mut failure = Reply::ReverseDnsMismatch;
+    for name in names {
+        match resolver.lookup(name, kind).await {
+            DnsLookup::Records(records) if records.iter().any(is_client) => return Ok(()),
+            DnsLookup::Records(_) | DnsLookup::NoRecords => {}
+            DnsLookup::TempError(_) => failure = Reply::ReverseDnsUnavailable,
+        }
+    }
+    Err(failure)
+}

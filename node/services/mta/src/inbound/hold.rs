@@ -1,0 +1,143 @@
+//! Stores a message in the quarantine instead of delivering it.
+
+use std::collections::BTreeMap;
+
+use posthouse_directory::DeliveryTarget;
+use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
+use posthouse_smtp_proto::{Address, Reply};
+use posthouse_store::{
+    DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QUARANTINE_LEVEL,
+    QuarantineChange, Refusal, Request, Response,
+};
+
+use super::{
+    Mta,
+    commit::{STORE_TIMEOUT, envelope},
+    delivery_plan::{DeliveryPlan, MAX_TARGETS},
+    mail::InboundMail,
+    recipient::store_error_reply,
+};
+use crate::{
+    mailboxes::create_mailboxes, spool_flags::NOTIFY_SUCCESS, transaction::AuthenticatedUser,
+};
+
+/// Maximum length of the name in a hold reason, in characters. The sender chooses file names.
+const MAX_NAME: usize = 100;
+
+/// Returns the reason for holding a message, or `None` if the verdict does not hold it.
+pub(super) fn hold_reason(verdict: &Verdict) -> Option<HoldReason> {
+    let short = |name: &str| name.chars().take(MAX_NAME).collect();
+    (verdict.action == FilterAction::Hold).then(|| match &verdict.decided_by {
+        DecidedBy::DmarcPolicy(domain) => HoldReason::DmarcPolicy(short(domain)),
+        DecidedBy::Spf(domain) => HoldReason::Spf(short(domain)),
+        DecidedBy::Rule(name) => HoldReason::MailRule(short(name)),
+        DecidedBy::Attachment(name) => HoldReason::Attachment(short(name)),
+        DecidedBy::Virus(name) => HoldReason::Virus(short(name)),
+        DecidedBy::SpamScore | DecidedBy::SenderList | DecidedBy::SpamTrap => {
+            HoldReason::SpamScore(verdict.points)
+        }
+    })
+}
+
+/// Derives a delivery id that has the same log id as `delivery`.
+pub(super) fn derive_id(delivery: DeliveryId, purpose: &str) -> DeliveryId {
+    const LOW: u128 = u64::MAX as u128;
+    let hash = blake3::hash(format!("{:032x} {purpose}", delivery.0).as_bytes());
+    let low = hash.as_bytes().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+    DeliveryId((delivery.0 & !LOW) | u128::from(low))
+}
+
+impl Mta {
+    /// Returns whether the quarantine can take the message. Mail from users is never held, because
+    /// a rejection tells them at once what is wrong.
+    pub(super) fn can_hold(&self, user: Option<&AuthenticatedUser>, plan: &DeliveryPlan) -> bool {
+        user.is_none()
+            && self.stores.level() >= QUARANTINE_LEVEL
+            && plan.len() > 0
+            && self.custodian(plan).is_some()
+    }
+
+    /// Returns the mailbox that stores the copies for addresses without a local mailbox.
+    pub(super) fn custodian(&self, plan: &DeliveryPlan) -> Option<MailboxId> {
+        let postmaster = Address::postmaster(&self.directory.cluster_name());
+        let targets = self.targets(false, &postmaster).unwrap_or_default();
+        let mailbox = targets.into_iter().find_map(|target| match target {
+            DeliveryTarget::Mailbox(account) => Some(MailboxId(account.0)),
+            DeliveryTarget::Remote(_) => None,
+        });
+        mailbox.or_else(|| plan.local.keys().next().copied())
+    }
+
+    /// Holds one copy for each destination, and returns when the quorums of their stores have it on
+    /// disk. If a store fails, the client retries and the other stores ignore the duplicate.
+    pub(super) async fn hold(
+        &self,
+        mail: &mut InboundMail<'_>,
+        reason: HoldReason,
+        message: Vec<u8>,
+    ) -> Result<(), Reply> {
+        let mut by_store: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let envelope = envelope(&mail.transaction, &message);
+        for (index, (mailbox, target)) in self.hold_targets(mail)?.into_iter().enumerate() {
+            let release = derive_id(mail.delivery, &format!("release {index} {}", mailbox.0));
+            let (reason, envelope) = (reason.clone(), envelope.clone());
+            let record = HoldRecord { release, reason, envelope, target };
+            by_store.entry(self.stores.store_of(mailbox)).or_default().push((mailbox, record));
+        }
+        // The id differs from that of a normal delivery. Otherwise a message that is sent again
+        // after the administrator has changed the rule would be discarded as a duplicate.
+        // Collected mail keeps its id, because it must not be both held and delivered.
+        let delivery =
+            mail.collected.map_or_else(|| derive_id(mail.delivery, "hold"), |_| mail.delivery);
+        let message = Message(message.into());
+        for copies in by_store.into_values() {
+            let change = QuarantineChange::Hold { delivery, copies, message: message.clone() };
+            self.hold_in_store(Request::ChangeQuarantine(change)).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns each destination with the mailbox that stores its copy.
+    fn hold_targets(
+        &self,
+        mail: &mut InboundMail<'_>,
+    ) -> Result<Vec<(MailboxId, HoldTarget)>, Reply> {
+        // A success DSN would confirm the address to a spammer. Without that request, the plan
+        // resolves such recipients to their mailboxes.
+        mail.transaction.recipients.iter_mut().for_each(|to| to.notify &= !NOTIFY_SUCCESS);
+        let mut plan = self.plan(&mail.transaction);
+        if plan.len() > MAX_TARGETS {
+            return Err(Reply::TooManyRecipients);
+        }
+        self.assign_delivered_to(&mut plan);
+        let custodian = self.custodian(&plan).ok_or(Reply::StoreUnavailable)?;
+        let local = plan.local.into_iter().map(|(mailbox, to)| {
+            (mailbox, HoldTarget::Mailbox { delivered_to: to.delivered_to, notify: to.notify })
+        });
+        let remote = plan.relay.into_iter().map(|to| (custodian, HoldTarget::Remote(to)));
+        Ok(local.chain(remote).collect())
+    }
+
+    pub(super) async fn hold_in_store(&self, request: Request) -> Result<(), Reply> {
+        let stores = self.stores.with_timeout(STORE_TIMEOUT);
+        let failed = |error| store_error_reply(&error);
+        let mut response = stores.request(request.clone()).await.map_err(failed)?;
+        if matches!(response, Response::Refused(Refusal::NoSuchMailbox(_))) {
+            let mailboxes = request.mailboxes().into_iter();
+            create_mailboxes(&stores, &self.directory, mailboxes).await.map_err(failed)?;
+            response = stores.request(request).await.map_err(failed)?;
+        }
+        match response {
+            Response::Done => Ok(()),
+            Response::Refused(Refusal::OverQuota(full)) => {
+                tracing::warn!(target: "warning", mailboxes = ?full,
+                    "a message was rejected because the quarantine of a mailbox is full");
+                Err(Reply::MailboxFull)
+            }
+            other => {
+                tracing::warn!(target: "warning", ?other, "cannot hold a message in the quarantine");
+                Err(Reply::StoreUnavailable)
+            }
+        }
+    }
+}
